@@ -21,7 +21,12 @@ public class BatchBenchmarks
     [GlobalSetup]
     public void Setup()
     {
-        _payloads = [.. Enumerable.Range(0, Entries).Select(seed => new ReadOnlyMemory<byte>(Payloads.Bytes(PayloadBytes, seed)))];
+        _payloads =
+        [
+            .. Enumerable
+                .Range(0, Entries)
+                .Select(seed => new ReadOnlyMemory<byte>(Payloads.Bytes(PayloadBytes, seed))),
+        ];
         _batch = Seal();
         _bytes = _batch.Bytes;
     }

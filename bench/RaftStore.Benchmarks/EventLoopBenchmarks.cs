@@ -29,17 +29,25 @@ public class EventLoopBenchmarks
     public void Setup()
     {
         _directory = new TemporaryDirectory();
-        _cluster = new InProcessCluster(node => Disk
-            ? (new PosixFileSystem(), Path.Combine(_directory.Path, $"n{node}"))
-            : (new MemoryFileSystem(), $"/n{node}"));
-        _puts = [.. Enumerable.Range(0, Together).Select(number => PutCommand.Encode(Payloads.Key(number), Payloads.Bytes(ValueBytes, number)))];
+        _cluster = new InProcessCluster(node =>
+            Disk
+                ? (new PosixFileSystem(), Path.Combine(_directory.Path, $"n{node}"))
+                : (new MemoryFileSystem(), $"/n{node}")
+        );
+        _puts =
+        [
+            .. Enumerable
+                .Range(0, Together)
+                .Select(number => PutCommand.Encode(Payloads.Key(number), Payloads.Bytes(ValueBytes, number))),
+        ];
     }
 
     [Benchmark]
     public async Task LonelyWrite() => Check(await _cluster!.Leader.WriteAsync(_puts[0], NodeClock.SystemMs + 5000));
 
     [Benchmark]
-    public async Task LonelyWriteThroughAFollower() => Check(await _cluster!.Follower.WriteAsync(_puts[0], NodeClock.SystemMs + 5000));
+    public async Task LonelyWriteThroughAFollower() =>
+        Check(await _cluster!.Follower.WriteAsync(_puts[0], NodeClock.SystemMs + 5000));
 
     [Benchmark(OperationsPerInvoke = Together)]
     public async Task WritesTogether()

@@ -36,10 +36,15 @@ public class HistoryBenchmarks
     [Benchmark]
     public int LogPage()
     {
-        ChangeLogPage page = new(_reader, KeyRange.From(default), since: 0, until: Revisions / 2, maxRevisions: 100, maxChanges: 10);
-        while (page.Step())
-        {
-        }
+        ChangeLogPage page = new(
+            _reader,
+            KeyRange.From(default),
+            since: 0,
+            until: Revisions / 2,
+            maxRevisions: 100,
+            maxChanges: 10
+        );
+        while (page.Step()) { }
 
         return page.Revisions.Count;
     }
@@ -48,10 +53,14 @@ public class HistoryBenchmarks
     [Benchmark]
     public int DiffPage()
     {
-        DiffPage page = new(_reader, KeyRange.From(default), (_reader.View.Revision - 100, _reader.View.Revision), maxKeys: 100, keysOnly: true);
-        while (page.Step())
-        {
-        }
+        DiffPage page = new(
+            _reader,
+            KeyRange.From(default),
+            (_reader.View.Revision - 100, _reader.View.Revision),
+            maxKeys: 100,
+            keysOnly: true
+        );
+        while (page.Step()) { }
 
         return page.Keys.Count;
     }

@@ -27,10 +27,24 @@ public class LogBenchmarks
     public void Setup()
     {
         _directory = new TemporaryDirectory();
-        _log = WriteAheadLog.Open(new PosixFileSystem(), Path.Combine(_directory.Path, "wal"), new ClusterId(1), new WalOptions(), EntryId.Zero, out _);
-        _log.Append(new PersistRequest { Token = new PersistToken(++_token), HardState = new HardState(1, new NodeId(1)) });
+        _log = WriteAheadLog.Open(
+            new PosixFileSystem(),
+            Path.Combine(_directory.Path, "wal"),
+            new ClusterId(1),
+            new WalOptions(),
+            EntryId.Zero,
+            out _
+        );
+        _log.Append(
+            new PersistRequest { Token = new PersistToken(++_token), HardState = new HardState(1, new NodeId(1)) }
+        );
         _log.Sync();
-        _payloads = [.. Enumerable.Range(0, Entries).Select(seed => new ReadOnlyMemory<byte>(Payloads.Bytes(PayloadBytes, seed)))];
+        _payloads =
+        [
+            .. Enumerable
+                .Range(0, Entries)
+                .Select(seed => new ReadOnlyMemory<byte>(Payloads.Bytes(PayloadBytes, seed))),
+        ];
     }
 
     [Benchmark]
@@ -38,7 +52,14 @@ public class LogBenchmarks
     {
         EntryBatch batch = EntryBatch.Seal(new EntryId(_nextIndex, 1), 0, EntryKind.Command, _payloads);
         _nextIndex = batch.LastIndex + 1;
-        _log!.Append(new PersistRequest { Token = new PersistToken(++_token), Batches = [batch], CommitIndex = batch.FirstIndex - 1 });
+        _log!.Append(
+            new PersistRequest
+            {
+                Token = new PersistToken(++_token),
+                Batches = [batch],
+                CommitIndex = batch.FirstIndex - 1,
+            }
+        );
         _log.Sync();
         if (_log.LengthBytes > 256 << 20)
         {

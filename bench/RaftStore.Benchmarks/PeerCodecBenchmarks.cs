@@ -9,8 +9,10 @@ using RaftStore.Raft.Roles;
 
 namespace RaftStore.Benchmarks;
 
-/// <summary>Frames between nodes. The cost of encoding an append does not depend on its batches, which are sent unchanged. Decoding checks every byte of
-/// them.</summary>
+/// <summary>
+/// Frames between nodes. The cost of encoding an append does not depend on its batches, which are sent unchanged.
+/// Decoding checks every byte of them.
+/// </summary>
 public class PeerCodecBenchmarks
 {
     private static readonly ClusterId Cluster = new(42);
@@ -29,7 +31,10 @@ public class PeerCodecBenchmarks
     [GlobalSetup]
     public void Setup()
     {
-        ReadOnlyMemory<byte>[] payloads = [.. Enumerable.Range(0, Entries).Select(seed => new ReadOnlyMemory<byte>(Payloads.Bytes(256, seed)))];
+        ReadOnlyMemory<byte>[] payloads =
+        [
+            .. Enumerable.Range(0, Entries).Select(seed => new ReadOnlyMemory<byte>(Payloads.Bytes(256, seed))),
+        ];
         EntryBatch batch = EntryBatch.Seal(new EntryId(11, 7), 0, EntryKind.Command, payloads);
         _append = new AppendEntries(Leader, Follower, 7, new EntryId(10, 7), [batch], 10);
         _appendFrame = Wire.Copy(MessageEncoder.Encode(Cluster, _append, out _));
@@ -48,6 +53,8 @@ public class PeerCodecBenchmarks
     [Benchmark]
     public object? DecodeAppend() => Decode(PeerChannel.Bulk, _appendFrame);
 
-    private Message? Decode(PeerChannel channel, ReadOnlyMemory<byte> frame)
-        => _gate.TryDecode(Leader, channel, frame, out Message? message) is { } wrong ? throw new InvalidOperationException(wrong) : message;
+    private Message? Decode(PeerChannel channel, ReadOnlyMemory<byte> frame) =>
+        _gate.TryDecode(Leader, channel, frame, out Message? message) is { } wrong
+            ? throw new InvalidOperationException(wrong)
+            : message;
 }

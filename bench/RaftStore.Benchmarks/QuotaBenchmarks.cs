@@ -35,8 +35,17 @@ public class QuotaBenchmarks
 
         // The keys are put with two sizes in turn, so that every put changes a quota's usage.
         byte[] value = Payloads.Bytes(101, 1);
-        Puts = [.. Enumerable.Range(0, 2 * Keys).Select(number => PutCommand.Encode(
-            [.. PrefixOf(number % Keys % Math.Max(1, Quotas)), .. Payloads.Key(number % Keys)], value.AsSpan(number / Keys)))];
+        Puts =
+        [
+            .. Enumerable
+                .Range(0, 2 * Keys)
+                .Select(number =>
+                    PutCommand.Encode(
+                        [.. PrefixOf(number % Keys % Math.Max(1, Quotas)), .. Payloads.Key(number % Keys)],
+                        value.AsSpan(number / Keys)
+                    )
+                ),
+        ];
         Array.ForEach(Puts, put => Apply(put));
     }
 

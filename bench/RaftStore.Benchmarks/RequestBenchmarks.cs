@@ -5,7 +5,9 @@ using RaftStore.Testing;
 
 namespace RaftStore.Benchmarks;
 
-/// <summary>Whole gRPC calls to three servers in this process, without TLS. The allocations are the sum of all three.</summary>
+/// <summary>
+/// Whole gRPC calls to three servers in this process, without TLS. The allocations are the sum of all three.
+/// </summary>
 public class RequestBenchmarks
 {
     private const int Nodes = 3;
@@ -47,13 +49,32 @@ public class RequestBenchmarks
         return request switch
         {
             "put" => RawGrpcCall.Open(node, "Put", new PutRequest { Key = key, Value = Payloads.Bytes(256, 1) }),
-            "update" => RawGrpcCall.Open(node, "Txn", new TxnRequest
-            {
-                // Kubernetes' update, but with a comparison that holds every time.
-                Compare = [new Compare { Key = key, Target = CompareTarget.Mod, Result = CompareResult.Greater, ModRevision = 1 }],
-                Success = [new RequestOp { RequestPut = new PutRequest { Key = key, Value = Payloads.Bytes(2000, 1) } }],
-                Failure = [new RequestOp { RequestRange = new RangeRequest { Key = key } }],
-            }),
+            "update" => RawGrpcCall.Open(
+                node,
+                "Txn",
+                new TxnRequest
+                {
+                    // Kubernetes' update, but with a comparison that holds every time.
+                    Compare =
+                    [
+                        new Compare
+                        {
+                            Key = key,
+                            Target = CompareTarget.Mod,
+                            Result = CompareResult.Greater,
+                            ModRevision = 1,
+                        },
+                    ],
+                    Success =
+                    [
+                        new RequestOp
+                        {
+                            RequestPut = new PutRequest { Key = key, Value = Payloads.Bytes(2000, 1) },
+                        },
+                    ],
+                    Failure = [new RequestOp { RequestRange = new RangeRequest { Key = key } }],
+                }
+            ),
             _ => RawGrpcCall.Open(node, "Range", new RangeRequest { Key = key, Serializable = request == "stale get" }),
         };
     }

@@ -33,7 +33,11 @@ public class StoreBenchmarks
         _keys = [.. Enumerable.Range(0, Keys).Select(Payloads.Key)];
         byte[] value = Payloads.Bytes(ValueBytes, 1);
         _puts = [.. _keys.Select(key => PutCommand.Encode(key, value))];
-        _store.Apply(++_index, 0, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 4L * Keys * ValueBytes)]));
+        _store.Apply(
+            ++_index,
+            0,
+            SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 4L * Keys * ValueBytes)])
+        );
         foreach (byte[] put in _puts)
         {
             _store.Apply(++_index, 0, put);

@@ -59,10 +59,13 @@ public class TreeBenchmarks
     [Benchmark]
     public long? CountRestEarlier()
     {
-        RangeCount count = new(_store, KeyRange.From(_keys[Next()]), ChangeId.EndOf(_revision - ChangesSince), new CostMeter());
-        while (!count.TryFinish())
-        {
-        }
+        RangeCount count = new(
+            _store,
+            KeyRange.From(_keys[Next()]),
+            ChangeId.EndOf(_revision - ChangesSince),
+            new CostMeter()
+        );
+        while (!count.TryFinish()) { }
 
         return count.Result;
     }
@@ -72,7 +75,12 @@ public class TreeBenchmarks
         byte[] key = _keys[Next()];
         KeyLookupResult was = _store.Find(key);
         _revision++;
-        _store.Append(was, key, _value, new VersionMetadata(was.Live?.CreateRevision ?? _revision, _revision, (was.Live?.Version ?? 0) + 1, 0, 0));
+        _store.Append(
+            was,
+            key,
+            _value,
+            new VersionMetadata(was.Live?.CreateRevision ?? _revision, _revision, (was.Live?.Version ?? 0) + 1, 0, 0)
+        );
     }
 
     private int Next()

@@ -19,14 +19,19 @@ internal sealed class DotNextNode : IContender
     public DotNextNode(IReadOnlyList<int> ports, int place, string directory)
     {
         _numbers = new Numbers(Directory.CreateDirectory(Path.Combine(directory, "state")));
-        _log = new WriteAheadLog(new WriteAheadLog.Options { Location = Path.Combine(directory, "log"), ChunkSize = 16 << 20 }, _numbers);
-        _cluster = new RaftCluster(new RaftCluster.TcpConfiguration(new IPEndPoint(IPAddress.Loopback, ports[place]))
-        {
-            ConfigurationStorage = new Members(ports),
-            ColdStart = false,
-            LowerElectionTimeout = 500,
-            UpperElectionTimeout = 1000,
-        })
+        _log = new WriteAheadLog(
+            new WriteAheadLog.Options { Location = Path.Combine(directory, "log"), ChunkSize = 16 << 20 },
+            _numbers
+        );
+        _cluster = new RaftCluster(
+            new RaftCluster.TcpConfiguration(new IPEndPoint(IPAddress.Loopback, ports[place]))
+            {
+                ConfigurationStorage = new Members(ports),
+                ColdStart = false,
+                LowerElectionTimeout = 500,
+                UpperElectionTimeout = 1000,
+            }
+        )
         {
             AuditTrail = _log,
         };
@@ -73,7 +78,8 @@ internal sealed class DotNextNode : IContender
             output.Write(port);
         }
 
-        protected override EndPoint Decode(ref SequenceReader reader) => new IPEndPoint(IPAddress.Loopback, reader.ReadLittleEndian<int>());
+        protected override EndPoint Decode(ref SequenceReader reader) =>
+            new IPEndPoint(IPAddress.Loopback, reader.ReadLittleEndian<int>());
     }
 
     private sealed class Numbers(DirectoryInfo location) : SimpleStateMachine(location)
@@ -93,7 +99,11 @@ internal sealed class DotNextNode : IContender
 
         protected override ValueTask<bool> ApplyAsync(LogEntry entry, CancellationToken token)
         {
-            if (entry.TryGetPayload(out ReadOnlySequence<byte> payload) && payload.Length >= sizeof(long) && !entry.IsConfiguration)
+            if (
+                entry.TryGetPayload(out ReadOnlySequence<byte> payload)
+                && payload.Length >= sizeof(long)
+                && !entry.IsConfiguration
+            )
             {
                 Span<byte> number = stackalloc byte[sizeof(long)];
                 BuffersExtensions.CopyTo(payload.Slice(0, sizeof(long)), number);
@@ -106,8 +116,10 @@ internal sealed class DotNextNode : IContender
             return ValueTask.FromResult(false);
         }
 
-        protected override ValueTask RestoreAsync(FileInfo snapshotFile, CancellationToken token) => ValueTask.CompletedTask;
+        protected override ValueTask RestoreAsync(FileInfo snapshotFile, CancellationToken token) =>
+            ValueTask.CompletedTask;
 
-        protected override ValueTask PersistAsync(IAsyncBinaryWriter writer, CancellationToken token) => ValueTask.CompletedTask;
+        protected override ValueTask PersistAsync(IAsyncBinaryWriter writer, CancellationToken token) =>
+            ValueTask.CompletedTask;
     }
 }

@@ -37,7 +37,9 @@ internal sealed class RaftStoreNode : IContender
     {
         PosixFileSystem files = new();
         _directory = DataDirectory.Open(files, path);
-        Configuration initialMembers = new(ports.Select((port, i) => new Member(new NodeId((uint)i + 1), $"n{i + 1}", $"127.0.0.1:{port}", "")));
+        Configuration initialMembers = new(
+            ports.Select((port, i) => new Member(new NodeId((uint)i + 1), $"n{i + 1}", $"127.0.0.1:{port}", ""))
+        );
         Member member = initialMembers.Find(new NodeId((uint)place + 1))!;
         NodeIdentity identity = new(new ClusterId(42), member.Id, member.Name, BootstrapPhase.Formed, initialMembers);
         if (_directory.Identity is null)
@@ -45,17 +47,42 @@ internal sealed class RaftStoreNode : IContender
             _directory.WriteIdentity(identity);
         }
 
-        RecoveredNode recovered = NodeRecovery.Recover(files, _directory, identity, new WalOptions(), NodeClock.SystemMs, Microseconds);
+        RecoveredNode recovered = NodeRecovery.Recover(
+            files,
+            _directory,
+            identity,
+            new WalOptions(),
+            NodeClock.SystemMs,
+            Microseconds
+        );
         _log = recovered.Log;
         PeerIdentity self = new(identity.Cluster, member.Id, member.Name, "", member.PeerAddress);
         PeerLimits limits = new() { SilenceTimeoutMs = 6000 };
         Supervisor supervisor = new(time: null, Fail, (_, failure) => Fail(failure));
         PeerSockets sockets = new(new PeerCounterCollector());
-        _transport = new PeerTransport(self, () => initialMembers, other => [other.PeerAddress], limits, sockets, supervisor, NullLogger.Instance);
-        NodeOptions options = new() { Cluster = identity.Cluster, Raft = new RaftOptions { Id = member.Id, Seed = (ulong)Random.Shared.NextInt64() } };
+        _transport = new PeerTransport(
+            self,
+            () => initialMembers,
+            other => [other.PeerAddress],
+            limits,
+            sockets,
+            supervisor,
+            NullLogger.Instance
+        );
+        NodeOptions options = new()
+        {
+            Cluster = identity.Cluster,
+            Raft = new RaftOptions { Id = member.Id, Seed = (ulong)Random.Shared.NextInt64() },
+        };
         _replica = new Replica(options, recovered.Start, _transport);
         _runtime = new NodeRuntime(_replica, recovered.Start.Log, supervisor);
-        PeerInfo peerInfo = new() { Name = member.Name, Stage = NodeStage.Formed, Incarnation = 1, PeerAddress = member.PeerAddress };
+        PeerInfo peerInfo = new()
+        {
+            Name = member.Name,
+            Stage = NodeStage.Formed,
+            Incarnation = 1,
+            PeerAddress = member.PeerAddress,
+        };
         _reception = new PeerAcceptor(self, (_, _) => peerInfo, limits, sockets, NullLogger.Instance);
         _listener = new PeerListener(member.PeerAddress, _reception, limits, sockets, supervisor, NullLogger.Instance);
     }
@@ -67,14 +94,23 @@ internal sealed class RaftStoreNode : IContender
         get
         {
             using KvReader reader = _replica.OpenReader()!;
-            return [.. reader.Read(new RangeQuery(KeyRange.From(default))).Items().Select(item => BinaryPrimitives.ReadInt64BigEndian(item.Key.Span))];
+            return
+            [
+                .. reader
+                    .Read(new RangeQuery(KeyRange.From(default)))
+                    .Items()
+                    .Select(item => BinaryPrimitives.ReadInt64BigEndian(item.Key.Span)),
+            ];
         }
     }
 
     public Task StartAsync()
     {
         _runtime.Start();
-        _transport.Start(new PeerCallbacks(_replica.Receive, _replica.PeerConnected, _replica.PeerLost, _ => { }), _replica.Status.Configuration);
+        _transport.Start(
+            new PeerCallbacks(_replica.Receive, _replica.PeerConnected, _replica.PeerLost, _ => { }),
+            _replica.Status.Configuration
+        );
         _reception.Open(_transport);
         _listener.Start();
         return Task.CompletedTask;
@@ -84,7 +120,10 @@ internal sealed class RaftStoreNode : IContender
     {
         byte[] key = new byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(key, number);
-        WriteOutcome outcome = await _replica.WriteAsync(PutCommand.Encode(key, new byte[256]), NodeClock.SystemMs + WriteTimeoutMs);
+        WriteOutcome outcome = await _replica.WriteAsync(
+            PutCommand.Encode(key, new byte[256]),
+            NodeClock.SystemMs + WriteTimeoutMs
+        );
         if (outcome.Certainty != WriteCertainty.Applied)
         {
             throw new InvalidOperationException($"The write is {outcome.Certainty}.");

@@ -6,8 +6,13 @@ using StackExchange.Redis;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>Measures a burst of gets from idle: RaftStore.Client on three nodes, beside StackExchange.Redis on one Redis. The clients take turns.</summary>
-/// <remarks>Each sample uses a new client. Its first burst includes connecting. Its second burst follows a pause.</remarks>
+/// <summary>
+/// Measures a burst of gets from idle: RaftStore.Client on three nodes, beside StackExchange.Redis on one Redis. The
+/// clients take turns.
+/// </summary>
+/// <remarks>
+/// Each sample uses a new client. Its first burst includes connecting. Its second burst follows a pause.
+/// </remarks>
 internal sealed class BurstComparison(int rounds)
 {
     private const int Gets = 200;
@@ -43,8 +48,12 @@ internal sealed class BurstComparison(int rounds)
             theirs.Add(await MeasureAsync(redis, pause));
         }
 
-        Console.WriteLine($"\nMedian of {rounds * SamplesPerRound} bursts. The connections are all that one client opened to one node, at most.\n");
-        Console.WriteLine($"| burst of {Gets} gets | RaftStore ms | StackExchange.Redis on Redis | ratio | connections to a node |");
+        Console.WriteLine(
+            $"\nMedian of {rounds * SamplesPerRound} bursts. The connections are all that one client opened to one node, at most.\n"
+        );
+        Console.WriteLine(
+            $"| burst of {Gets} gets | RaftStore ms | StackExchange.Redis on Redis | ratio | connections to a node |"
+        );
         Console.WriteLine("| --- | --: | --: | --: | --: |");
         Print("new client, including connecting", sample => sample.NewMs);
         Print("idle client", sample => sample.IdleMs);
@@ -55,7 +64,8 @@ internal sealed class BurstComparison(int rounds)
             Console.WriteLine($"| {name} | {x:F1} | {y:F1} | {x / y:F2} | {_mostConnections} |");
         }
 
-        double Median(IEnumerable<double> times) => times.Skip(WarmUpSamples).Order().ElementAt(rounds * SamplesPerRound / 2);
+        double Median(IEnumerable<double> times) =>
+            times.Skip(WarmUpSamples).Order().ElementAt(rounds * SamplesPerRound / 2);
     }
 
     private static async Task<Bursts> MeasureAsync(RedisProcess redis, TimeSpan pause)

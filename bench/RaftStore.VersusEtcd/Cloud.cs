@@ -5,7 +5,10 @@ using RaftStore.Testing.Network;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>The delays of a network disk and of links between zones. They are added from outside, so that they are the same for both stores.</summary>
+/// <summary>
+/// The delays of a network disk and of links between zones. They are added from outside, so that they are the same for
+/// both stores.
+/// </summary>
 internal static class Cloud
 {
     public static readonly TimeSpan SyncDelay = TimeSpan.FromMilliseconds(2);
@@ -13,13 +16,26 @@ internal static class Cloud
     /// <summary>In each direction.</summary>
     public static readonly TimeSpan LinkDelay = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>Runs the command that follows with slow syncs. With <c>-D</c>, the command keeps the process id.</summary>
-    /// <remarks>strace stops a new thread at every call until the thread makes a traced one. Threads of glibc start with <c>set_robust_list</c>, and those
-    /// of Go with <c>sigaltstack</c>.</remarks>
+    /// <summary>
+    /// Runs the command that follows with slow syncs. With <c>-D</c>, the command keeps the process id.
+    /// </summary>
+    /// <remarks>
+    /// strace stops a new thread at every call until the thread makes a traced one. Threads of glibc start with
+    /// <c>set_robust_list</c>, and those of Go with <c>sigaltstack</c>.
+    /// </remarks>
     public static readonly string[] SlowSyncs =
     [
-        "strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", "/dev/null", "-e", "trace=fsync,fdatasync,set_robust_list,sigaltstack",
-        "-e", $"inject=fsync,fdatasync:delay_exit={SyncDelay.TotalMicroseconds}",
+        "strace",
+        "-D",
+        "-f",
+        "--seccomp-bpf",
+        "-qq",
+        "-o",
+        "/dev/null",
+        "-e",
+        "trace=fsync,fdatasync,set_robust_list,sigaltstack",
+        "-e",
+        $"inject=fsync,fdatasync:delay_exit={SyncDelay.TotalMicroseconds}",
     ];
 
     private const int Probes = 200;
@@ -31,11 +47,16 @@ internal static class Cloud
     {
         TimeSpan sync = SyncTime(SlowSyncs, directory) - SyncTime([], directory);
         TimeSpan link = (RoundTrip(LinkDelay) - RoundTrip(null)) / 2;
-        string text = $"Measured before the run, a sync took {sync.TotalMilliseconds:F2} ms longer, and a message {link.TotalMilliseconds:F2} ms.";
-        return sync > SyncDelay * 0.9 && link > LinkDelay * 0.9 ? text : throw new IOException($"The delays do not work. {text}");
+        string text =
+            $"Measured before the run, a sync took {sync.TotalMilliseconds:F2} ms longer, and a message {link.TotalMilliseconds:F2} ms.";
+        return sync > SyncDelay * 0.9 && link > LinkDelay * 0.9
+            ? text
+            : throw new IOException($"The delays do not work. {text}");
     }
 
-    /// <summary>The median time of a byte there and back: through a relay with this delay, or directly if it is null.</summary>
+    /// <summary>
+    /// The median time of a byte there and back: through a relay with this delay, or directly if it is null.
+    /// </summary>
     private static TimeSpan RoundTrip(TimeSpan? delay)
     {
         using TcpListener listener = new(IPAddress.Loopback, 0);
@@ -57,17 +78,22 @@ internal static class Cloud
 
     // "sync -d" calls fdatasync once for each argument.
     private static TimeSpan SyncTime(string[] prefix, string directory) => Median(3, () =>
-    {
-        string[] command = [.. prefix, "sync", "-d", .. Enumerable.Repeat(directory, Probes)];
-        using Process process = Process.Start(command[0], command[1..]);
-        process.WaitForExit();
-        _ = process.ExitCode == 0 ? 0 : throw new IOException($"{command[0]} exited with {process.ExitCode}.");
-    }) / Probes;
+        {
+            string[] command = [.. prefix, "sync", "-d", .. Enumerable.Repeat(directory, Probes)];
+            using Process process = Process.Start(command[0], command[1..]);
+            process.WaitForExit();
+            _ = process.ExitCode == 0 ? 0 : throw new IOException($"{command[0]} exited with {process.ExitCode}.");
+        }) / Probes;
 
-    private static TimeSpan Median(int count, Action work) => Enumerable.Range(0, count).Select(_ =>
-    {
-        long start = Stopwatch.GetTimestamp();
-        work();
-        return Stopwatch.GetElapsedTime(start);
-    }).Order().ElementAt(count / 2);
+    private static TimeSpan Median(int count, Action work) =>
+        Enumerable
+            .Range(0, count)
+            .Select(_ =>
+            {
+                long start = Stopwatch.GetTimestamp();
+                work();
+                return Stopwatch.GetElapsedTime(start);
+            })
+            .Order()
+            .ElementAt(count / 2);
 }

@@ -19,7 +19,10 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
 
     private readonly Lock _lock = new();
     private readonly Process?[] _nodes = new Process?[Store.MaxNodes];
-    private readonly GrpcChannel[] _channels = [.. Enumerable.Range(0, Store.MaxNodes).Select(node => Connect(store, node))];
+    private readonly GrpcChannel[] _channels =
+    [
+        .. Enumerable.Range(0, Store.MaxNodes).Select(node => Connect(store, node)),
+    ];
     private readonly List<TcpRelay> _relays = [];
 
     private int _leader;
@@ -46,7 +49,10 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
 
     private IEnumerable<Process> Nodes => Enumerable.Range(0, Store.NodeCount).Select(Running);
 
-    /// <summary>Client 0 talks to the leader, so that the election does not decide a lone client's result. The others are spread evenly.</summary>
+    /// <summary>
+    /// Client 0 talks to the leader, so that the election does not decide a lone client's result. The others are spread
+    /// evenly.
+    /// </summary>
     public CallInvoker Client(int client) => _channels[(_leader + client) % Store.NodeCount].CreateCallInvoker();
 
     /// <summary>A channel with a connection of its own. The caller disposes it.</summary>
@@ -56,8 +62,15 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     public async Task StartEmptyAsync()
     {
         Wipe();
-        if (IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners()
-            .FirstOrDefault(listener => listener.Port >= store.BasePort && listener.Port < store.BasePort + Store.PortCount) is { } taken)
+        if (
+            IPGlobalProperties
+                .GetIPGlobalProperties()
+                .GetActiveTcpListeners()
+                .FirstOrDefault(listener =>
+                    listener.Port >= store.BasePort && listener.Port < store.BasePort + Store.PortCount
+                ) is
+            { } taken
+        )
         {
             throw new IOException($"Port {taken.Port} is in use. Choose others with BASE_PORT.");
         }
@@ -67,8 +80,15 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             Directory.CreateDirectory(directory);
             Credentials.Write(directory);
-            _relays.AddRange(Enumerable.Range(0, store.IsDelayed ? Store.MaxNodes : 0)
-                .Select(node => new TcpRelay(store.RelayPort(node), store.PeerPort(node), new RelayLink { Delay = Cloud.LinkDelay })));
+            _relays.AddRange(
+                Enumerable
+                    .Range(0, store.IsDelayed ? Store.MaxNodes : 0)
+                    .Select(node => new TcpRelay(
+                        store.RelayPort(node),
+                        store.PeerPort(node),
+                        new RelayLink { Delay = Cloud.LinkDelay }
+                    ))
+            );
         }
 
         await RestartAllAsync();
@@ -78,7 +98,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     {
         for (int node = 0; node < Store.NodeCount; node++)
         {
-            StatusResponse status = await _channels[node].CreateCallInvoker().CallAsync(EtcdMethods.Status, new EmptyRequest());
+            StatusResponse status = await _channels[node]
+                .CreateCallInvoker()
+                .CallAsync(EtcdMethods.Status, new EmptyRequest());
             _leader = status.Leader == status.Header!.MemberId ? node : _leader;
         }
     }
@@ -90,7 +112,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         await kill.WaitForExitAsync();
     }
 
-    /// <summary>Kills a follower with SIGKILL, and returns the time from its next start to its first linearizable read.</summary>
+    /// <summary>
+    /// Kills a follower with SIGKILL, and returns the time from its next start to its first linearizable read.
+    /// </summary>
     public Task<TimeSpan> RestartFollowerAsync() => RestartAsync([(_leader + 1) % Store.NodeCount]);
 
     /// <summary>The same for the node that <see cref="FindLeaderAsync"/> found.</summary>
@@ -104,20 +128,26 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     {
         if (store.NeedsMemberAdd)
         {
-            await Client(0).CallAsync(EtcdMethods.MemberAdd, new MemberAddRequest { PeerUrls = [store.PeerUrl(Store.NewNode)] });
+            await Client(0)
+                .CallAsync(EtcdMethods.MemberAdd, new MemberAddRequest { PeerUrls = [store.PeerUrl(Store.NewNode)] });
         }
 
         return await RestartAsync([Store.NewNode]);
     }
 
     /// <summary>Memory and disk of the node that uses the most.</summary>
-    public Dictionary<Metric, double> Footprint() => new()
-    {
-        [Metric.MemoryMiB] = Nodes.Max(node => node.WorkingSet64) / 1048576.0,
-        [Metric.PeakMemoryMiB] = Nodes.Max(node => node.PeakWorkingSet64) / 1048576.0,
-        [Metric.DiskMiB] = new DirectoryInfo(directory).GetDirectories()
-            .Max(node => node.EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Exists ? file.Length : 0)) / 1048576.0,
-    };
+    public Dictionary<Metric, double> Footprint() =>
+        new()
+        {
+            [Metric.MemoryMiB] = Nodes.Max(node => node.WorkingSet64) / 1048576.0,
+            [Metric.PeakMemoryMiB] = Nodes.Max(node => node.PeakWorkingSet64) / 1048576.0,
+            [Metric.DiskMiB] =
+                new DirectoryInfo(directory)
+                    .GetDirectories()
+                    .Max(node =>
+                        node.EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Exists ? file.Length : 0)
+                    ) / 1048576.0,
+        };
 
     /// <summary>Kills the nodes, and deletes their data.</summary>
     public void Wipe()
@@ -144,19 +174,23 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         }
     }
 
-    private static GrpcChannel Connect(Store store, int node) => GrpcChannel.ForAddress(store.ClientUrl(node), new()
-    {
-        HttpHandler = new SocketsHttpHandler
-        {
-            EnableMultipleHttp2Connections = true,
-            UseProxy = false,
-            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-            SslOptions = Credentials.ClientOptions(),
-        },
-        DisposeHttpClient = true,
-        InitialReconnectBackoff = RetryInterval,
-        MaxReconnectBackoff = RetryInterval,
-    });
+    private static GrpcChannel Connect(Store store, int node) =>
+        GrpcChannel.ForAddress(
+            store.ClientUrl(node),
+            new()
+            {
+                HttpHandler = new SocketsHttpHandler
+                {
+                    EnableMultipleHttp2Connections = true,
+                    UseProxy = false,
+                    PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+                    SslOptions = Credentials.ClientOptions(),
+                },
+                DisposeHttpClient = true,
+                InitialReconnectBackoff = RetryInterval,
+                MaxReconnectBackoff = RetryInterval,
+            }
+        );
 
     private async Task<TimeSpan> RestartAsync(int[] nodes)
     {
@@ -169,14 +203,26 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
 
     private string LogPath(int node) => Path.Combine(directory, $"n{node}.log");
 
-    // Linux shares the CPU between sessions first, so every node gets its own, as a service has. Both execs keep the process id.
+    // Linux shares the CPU between sessions first, so every node gets its own, as a service has. Both execs keep the
+    // process id.
     private void Start(int node)
     {
-        string[] command = [.. store.IsDelayed ? Cloud.SlowSyncs : [], .. store.Command, .. store.Flags(store, node, Path.Combine(directory, $"n{node}"))];
-        ProcessStartInfo start = new("bash", ["-c", """exec setsid "$@" </dev/null >>"$0" 2>&1""", LogPath(node), .. command]);
+        string[] command =
+        [
+            .. store.IsDelayed ? Cloud.SlowSyncs : [],
+            .. store.Command,
+            .. store.Flags(store, node, Path.Combine(directory, $"n{node}")),
+        ];
+        ProcessStartInfo start = new(
+            "bash",
+            ["-c", """exec setsid "$@" </dev/null >>"$0" 2>&1""", LogPath(node), .. command]
+        );
 
         // Both stores read settings from the environment, which the report would not show.
-        start.Environment.Keys.Where(name => name.Split('_')[0] is "RAFTSTORE" or "ETCD" or "OPENSSL").ToList().ForEach(name => start.Environment.Remove(name));
+        start
+            .Environment.Keys.Where(name => name.Split('_')[0] is "RAFTSTORE" or "ETCD" or "OPENSSL")
+            .ToList()
+            .ForEach(name => start.Environment.Remove(name));
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
@@ -189,7 +235,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         Process process = _nodes[node] ?? throw new OperationCanceledException();
         process.Refresh();
         return process.HasExited
-            ? throw new IOException($"{Name}'s node n{node} has exited. Its log ends:\n{string.Join('\n', File.ReadLines(LogPath(node)).TakeLast(5))}")
+            ? throw new IOException(
+                $"{Name}'s node n{node} has exited. Its log ends:\n{string.Join('\n', File.ReadLines(LogPath(node)).TakeLast(5))}"
+            )
             : process;
     }
 
@@ -202,7 +250,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
             try
             {
                 // A node that has no leader yet may hold a request for seconds, so each attempt is short.
-                await _channels[node].CreateCallInvoker().CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) }, timeoutSeconds: 0.25);
+                await _channels[node]
+                    .CreateCallInvoker()
+                    .CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) }, timeoutSeconds: 0.25);
                 return;
             }
             catch (RpcException) when (Stopwatch.GetElapsedTime(start) < StartTimeout)

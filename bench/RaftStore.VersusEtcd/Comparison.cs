@@ -2,7 +2,9 @@ using System.Diagnostics;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>Runs every scenario against the clusters in turns, and adds the results to <paramref name="samples"/>.</summary>
+/// <summary>
+/// Runs every scenario against the clusters in turns, and adds the results to <paramref name="samples"/>.
+/// </summary>
 internal sealed class Comparison(Settings settings, Cluster[] clusters, List<Sample> samples)
 {
     /// <summary>The "empty" store needs some keys to read.</summary>
@@ -25,14 +27,18 @@ internal sealed class Comparison(Settings settings, Cluster[] clusters, List<Sam
         Progress("2/5: latency against rate");
         foreach (int rate in settings.Rates)
         {
-            await MeasureAsync(Scenario.Rate, "put", rate, 1, cluster => Workloads.OpenLoopAsync(cluster, EmptyKeys, rate, RoundsPerRate * settings.Seconds));
+            await MeasureAsync(Scenario.Rate, "put", rate, 1, cluster =>
+                Workloads.OpenLoopAsync(cluster, EmptyKeys, rate, RoundsPerRate * settings.Seconds)
+            );
         }
 
         Progress("3/5: cost against watchers");
         await WarmUpAsync(cluster => Workloads.FanOutAsync(cluster, EmptyKeys, Math.Min(100, settings.Watchers.Max())));
         foreach (int watchers in settings.Watchers)
         {
-            await MeasureAsync(Scenario.Watchers, "put", watchers, settings.Rounds, cluster => Workloads.FanOutAsync(cluster, EmptyKeys, watchers));
+            await MeasureAsync(Scenario.Watchers, "put", watchers, settings.Rounds, cluster =>
+                Workloads.FanOutAsync(cluster, EmptyKeys, watchers)
+            );
         }
 
         Progress("4/5: cost against keys");
@@ -46,11 +52,20 @@ internal sealed class Comparison(Settings settings, Cluster[] clusters, List<Sam
     {
         foreach (string workload in ClosedLoopWorkloads)
         {
-            await WarmUpAsync(cluster => Workloads.ClosedLoopAsync(cluster, workload, keys, clients: 64, (workload == "put" ? 4 : 1) * settings.Seconds));
+            await WarmUpAsync(cluster =>
+                Workloads.ClosedLoopAsync(
+                    cluster,
+                    workload,
+                    keys,
+                    clients: 64,
+                    (workload == "put" ? 4 : 1) * settings.Seconds
+                )
+            );
             foreach (int clients in settings.Clients)
             {
-                await MeasureAsync(
-                    scenario, workload, clients, settings.Rounds, cluster => Workloads.ClosedLoopAsync(cluster, workload, keys, clients, settings.Seconds));
+                await MeasureAsync(scenario, workload, clients, settings.Rounds, cluster =>
+                    Workloads.ClosedLoopAsync(cluster, workload, keys, clients, settings.Seconds)
+                );
             }
         }
     }
@@ -62,7 +77,11 @@ internal sealed class Comparison(Settings settings, Cluster[] clusters, List<Sam
         await MeasureAsync(Scenario.Keys, "load", 0, 1, cluster => Task.FromResult(cluster.Footprint()));
         Dictionary<Cluster, double> loadSeconds = [];
         int loaded = 0;
-        foreach (int keys in new[] { settings.Keys / 100, settings.Keys / 10, settings.Keys / 2, settings.Keys }.Where(keys => keys >= EmptyKeys))
+        foreach (
+            int keys in new[] { settings.Keys / 100, settings.Keys / 10, settings.Keys / 2, settings.Keys }.Where(
+                keys => keys >= EmptyKeys
+            )
+        )
         {
             await MeasureAsync(Scenario.Keys, "load", keys, 1, async cluster =>
             {
@@ -90,7 +109,13 @@ internal sealed class Comparison(Settings settings, Cluster[] clusters, List<Sam
     }
 
     // The stores take turns at going first.
-    private async Task MeasureAsync(Scenario scenario, string workload, int size, int rounds, Func<Cluster, Task<Dictionary<Metric, double>>> measure)
+    private async Task MeasureAsync(
+        Scenario scenario,
+        string workload,
+        int size,
+        int rounds,
+        Func<Cluster, Task<Dictionary<Metric, double>>> measure
+    )
     {
         for (int round = 0; round < rounds; round++)
         {
@@ -98,16 +123,25 @@ internal sealed class Comparison(Settings settings, Cluster[] clusters, List<Sam
             {
                 await SettleAsync();
                 await cluster.FindLeaderAsync();
-                Dictionary<Metric, double> values = (await measure(cluster)).ToDictionary(value => value.Key, value => Math.Round(value.Value, 4));
+                Dictionary<Metric, double> values = (await measure(cluster)).ToDictionary(
+                    value => value.Key,
+                    value => Math.Round(value.Value, 4)
+                );
                 samples.Add(new(scenario, cluster.Name, workload, size, values));
-                IEnumerable<string> shown = Report.MetricsOf(scenario).Where(values.ContainsKey).Take(3)
+                IEnumerable<string> shown = Report
+                    .MetricsOf(scenario)
+                    .Where(values.ContainsKey)
+                    .Take(3)
                     .Select(metric => $"{Report.Label(metric)} {Report.Number(values[metric])}");
-                Progress($"  {workload,-5} {size,9:N0}  {cluster.Name,-9}  {string.Join("; ", shown)}");
+                Progress($"  {workload, -5} {size, 9:N0}  {cluster.Name, -9}  {string.Join("; ", shown)}");
             }
         }
     }
 
-    /// <summary>Waits until the nodes use less than a quarter of a core, so that one store's snapshot or collection is not charged to the other.</summary>
+    /// <summary>
+    /// Waits until the nodes use less than a quarter of a core, so that one store's snapshot or collection is not
+    /// charged to the other.
+    /// </summary>
     private async Task SettleAsync()
     {
         TimeSpan interval = TimeSpan.FromMilliseconds(100);

@@ -28,12 +28,13 @@ internal sealed class Credentials
     }
 
     /// <summary>Every connection makes a full handshake, as that of a new process does.</summary>
-    public static SslClientAuthenticationOptions ClientOptions() => new()
-    {
-        ClientCertificateContext = Issued._client.ClientCertificateContext,
-        CertificateChainPolicy = Issued._client.CertificateChainPolicy!.Clone(),
-        AllowTlsResume = false,
-    };
+    public static SslClientAuthenticationOptions ClientOptions() =>
+        new()
+        {
+            ClientCertificateContext = Issued._client.ClientCertificateContext,
+            CertificateChainPolicy = Issued._client.CertificateChainPolicy!.Clone(),
+            AllowTlsResume = false,
+        };
 
     public static void Write(string directory)
     {

@@ -14,7 +14,9 @@ internal static class Failover
 
     private static readonly TimeSpan MaxGap = TimeSpan.FromMinutes(1);
 
-    /// <summary>A leader that is back within the election timeout counts as a false alarm, and not as a lost machine (ADR 59).</summary>
+    /// <summary>
+    /// A leader that is back within the election timeout counts as a false alarm, and not as a lost machine (ADR 59).
+    /// </summary>
     private static readonly TimeSpan Downtime = TimeSpan.FromSeconds(1);
 
     /// <param name="signal"><c>KILL</c> for a crash, or <c>STOP</c> for a machine that falls silent.</param>

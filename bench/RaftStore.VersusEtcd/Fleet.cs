@@ -7,28 +7,41 @@ using RaftStore.Etcd;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>A growing number of agents. Each has its own connection, a key on a lease that it renews, and a watch on the configuration.</summary>
-/// <param name="served">The nodes that the agents connect to: <paramref name="voters"/>, or read replicas of them.</param>
+/// <summary>
+/// A growing number of agents. Each has its own connection, a key on a lease that it renews, and a watch on the
+/// configuration.
+/// </summary>
+/// <param name="served">The nodes that the agents connect to: <paramref name="voters"/>, or read replicas of
+/// them.</param>
 /// <param name="quietTime">How long to measure the fleet while it only renews its leases.</param>
 internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) : IAsyncDisposable
 {
     public const int TtlSeconds = 10;
     public const int Broadcasts = 5;
 
-    /// <summary>How many agents arrive at once: enough to keep the nodes busy, and few enough that the renewals of the others do not queue for long.</summary>
+    /// <summary>
+    /// How many agents arrive at once: enough to keep the nodes busy, and few enough that the renewals of the others do
+    /// not queue for long.
+    /// </summary>
     public const int Arrivals = 12;
 
     /// <summary>As in etcd's own client.</summary>
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(TtlSeconds / 3.0);
 
-    /// <summary>A store may gather changes that follow each other closely. Each broadcast is meant to be a lone one.</summary>
+    /// <summary>
+    /// A store may gather changes that follow each other closely. Each broadcast is meant to be a lone one.
+    /// </summary>
     private static readonly TimeSpan BroadcastPause = TimeSpan.FromMilliseconds(300);
 
-    /// <summary>Ends a step in which an overloaded store neither fails nor finishes. It comes on top of the quiet time.</summary>
+    /// <summary>
+    /// Ends a step in which an overloaded store neither fails nor finishes. It comes on top of the quiet time.
+    /// </summary>
     private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(5);
 
     private readonly CancellationTokenSource _end = new();
-    private readonly TaskCompletionSource<Dictionary<Metric, double>> _failure = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<Dictionary<Metric, double>> _failure = new(
+        TaskCreationOptions.RunContinuationsAsynchronously
+    );
     private readonly ConcurrentQueue<(IAsyncStreamReader<WatchResponse> Watch, Task Renewals)> _agents = new();
 
     /// <summary>Null outside the quiet time.</summary>
@@ -36,7 +49,10 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
 
     private long? _idleMemoryBytes;
 
-    /// <summary>Adds agents until there are <paramref name="size"/>, and measures them. Start with 0, which measures the idle nodes.</summary>
+    /// <summary>
+    /// Adds agents until there are <paramref name="size"/>, and measures them. Start with 0, which measures the idle
+    /// nodes.
+    /// </summary>
     /// <exception cref="IOException">An agent lost its lease or its watch.</exception>
     /// <exception cref="RpcException">A request failed. Agents do not retry.</exception>
     /// <exception cref="TimeoutException">The step took too long.</exception>
@@ -56,13 +72,15 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
         CallInvoker[] clients = new CallInvoker[size - first];
         ParallelOptions options = new() { MaxDegreeOfParallelism = Arrivals, CancellationToken = _end.Token };
         Usage connecting = await Usage.OfAsync(served, () => Parallel.ForAsync(first, size, options, async (agent, _) =>
-        {
-            GrpcChannel channel = served.Connect(agent % Store.NodeCount);
-            options.CancellationToken.Register(channel.Dispose);
-            clients[agent - first] = channel.CreateCallInvoker();
-            await clients[agent - first].CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) });
-        }));
-        await Parallel.ForAsync(first, size, options, async (agent, end) => await RegisterAsync(agent, clients[agent - first], end));
+            {
+                GrpcChannel channel = served.Connect(agent % Store.NodeCount);
+                options.CancellationToken.Register(channel.Dispose);
+                clients[agent - first] = channel.CreateCallInvoker();
+                await clients[agent - first].CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) });
+            }));
+        await Parallel.ForAsync(first, size, options, async (agent, end) =>
+            await RegisterAsync(agent, clients[agent - first], end)
+        );
 
         Dictionary<Metric, double> values = await QuietAsync(options.CancellationToken);
         _idleMemoryBytes ??= served.MemoryBytes;
@@ -84,13 +102,35 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
         await RenewAsync(keepAlive, lease);
         Task renewals = KeepAliveAsync(keepAlive, lease, end);
         await client.CallAsync(
-            EtcdMethods.Put, new PutRequest { Key = Encoding.ASCII.GetBytes($"agents/{agent}"), Value = Requests.Document(200), Lease = lease });
-        var watch = client.AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(new Metadata { { "hasleader", "true" } }));
-        await watch.CreateAsync(new() { Key = "config/"u8.ToArray(), RangeEnd = "config0"u8.ToArray(), ProgressNotify = true });
+            EtcdMethods.Put,
+            new PutRequest
+            {
+                Key = Encoding.ASCII.GetBytes($"agents/{agent}"),
+                Value = Requests.Document(200),
+                Lease = lease,
+            }
+        );
+        var watch = client.AsyncDuplexStreamingCall(
+            EtcdMethods.Watch,
+            null,
+            new(new Metadata { { "hasleader", "true" } })
+        );
+        await watch.CreateAsync(
+            new()
+            {
+                Key = "config/"u8.ToArray(),
+                RangeEnd = "config0"u8.ToArray(),
+                ProgressNotify = true,
+            }
+        );
         _agents.Enqueue((watch.ResponseStream, renewals));
     }
 
-    private async Task KeepAliveAsync(AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, long lease, CancellationToken end)
+    private async Task KeepAliveAsync(
+        AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
+        long lease,
+        CancellationToken end
+    )
     {
         try
         {
@@ -100,8 +140,7 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
             do
             {
                 await RenewAsync(stream, lease);
-            }
-            while (await timer.WaitForNextTickAsync(end));
+            } while (await timer.WaitForNextTickAsync(end));
         }
         catch (Exception e)
         {
@@ -109,7 +148,10 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
         }
     }
 
-    private async Task RenewAsync(AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, long lease)
+    private async Task RenewAsync(
+        AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
+        long lease
+    )
     {
         long start = Stopwatch.GetTimestamp();
         await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = lease });
@@ -126,7 +168,11 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
         await Task.Delay(quietTime / 5, end);
         await voters.FindLeaderAsync();
         Usage.FlushDisks();
-        (TimeSpan leaderCpu, TimeSpan clientCpu, ConcurrentQueue<double> renewalsMs) = (voters.LeaderCpuTime, Environment.CpuUsage.TotalTime, new());
+        (TimeSpan leaderCpu, TimeSpan clientCpu, ConcurrentQueue<double> renewalsMs) = (
+            voters.LeaderCpuTime,
+            Environment.CpuUsage.TotalTime,
+            new()
+        );
         _renewalsMs = renewalsMs;
         Usage quiet = await Usage.OfAsync(served, () => Task.Delay(quietTime, end));
         _renewalsMs = null;
@@ -135,7 +181,8 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
         {
             [Metric.CpuMsPerSecond] = quiet.CpuMs / quiet.Seconds,
             [Metric.LeaderCpuMsPerSecond] = (voters.LeaderCpuTime - leaderCpu).TotalMilliseconds / quiet.Seconds,
-            [Metric.ClientCpuMsPerSecond] = (Environment.CpuUsage.TotalTime - clientCpu).TotalMilliseconds / quiet.Seconds,
+            [Metric.ClientCpuMsPerSecond] =
+                (Environment.CpuUsage.TotalTime - clientCpu).TotalMilliseconds / quiet.Seconds,
             [Metric.DiskKiBPerSecond] = quiet.WrittenKiB / quiet.Seconds,
             [Metric.TotalMemoryMiB] = served.MemoryBytes / 1048576.0,
             [Metric.LeaderMemoryMiB] = voters.LeaderMemoryBytes / 1048576.0,
@@ -160,7 +207,12 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
             Task delivered = Task.WhenAll(_agents.Select(agent => agent.Watch.ReadEventsAsync(1)));
             await Task.Delay(BroadcastPause);
             long start = Stopwatch.GetTimestamp();
-            await voters.Client(0).CallAsync(EtcdMethods.Put, new PutRequest { Key = "config/all"u8.ToArray(), Value = Requests.Document(1000) });
+            await voters
+                .Client(0)
+                .CallAsync(
+                    EtcdMethods.Put,
+                    new PutRequest { Key = "config/all"u8.ToArray(), Value = Requests.Document(1000) }
+                );
             await delivered;
             timesMs.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
         }

@@ -3,7 +3,9 @@ using Grpc.Core;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>Records the latencies, errors and CPU time of one round, which starts when this is created. Thread-safe.</summary>
+/// <summary>
+/// Records the latencies, errors and CPU time of one round, which starts when this is created. Thread-safe.
+/// </summary>
 internal sealed class Recorder(Cluster cluster)
 {
     private readonly List<double> _latenciesMs = [];
@@ -15,7 +17,9 @@ internal sealed class Recorder(Cluster cluster)
 
     public TimeSpan Elapsed => Stopwatch.GetElapsedTime(Start);
 
-    /// <summary>Sends a request, and counts its latency from <paramref name="intended"/>, a value of <see cref="Elapsed"/>.</summary>
+    /// <summary>
+    /// Sends a request, and counts its latency from <paramref name="intended"/>, a value of <see cref="Elapsed"/>.
+    /// </summary>
     /// <returns>False if it failed.</returns>
     public async Task<bool> RecordAsync(TimeSpan intended, Func<Task> send)
     {
@@ -44,7 +48,10 @@ internal sealed class Recorder(Cluster cluster)
     /// <summary>Ends the round. All requests must have completed.</summary>
     public Dictionary<Metric, double> Finish()
     {
-        int count = _latenciesMs.Count > 0 ? _latenciesMs.Count : throw new IOException($"All {_errors} requests to {cluster.Name} failed.");
+        int count =
+            _latenciesMs.Count > 0
+                ? _latenciesMs.Count
+                : throw new IOException($"All {_errors} requests to {cluster.Name} failed.");
         Dictionary<Metric, double> values = new()
         {
             [Metric.OpsPerSecond] = count / Elapsed.TotalSeconds,
@@ -53,7 +60,9 @@ internal sealed class Recorder(Cluster cluster)
             [Metric.Errors] = _errors,
         };
         _latenciesMs.Sort();
-        foreach ((Metric metric, double share) in new[] { (Metric.P50Ms, 0.5), (Metric.P99Ms, 0.99), (Metric.P999Ms, 0.999) })
+        foreach (
+            (Metric metric, double share) in new[] { (Metric.P50Ms, 0.5), (Metric.P99Ms, 0.99), (Metric.P999Ms, 0.999) }
+        )
         {
             values[metric] = _latenciesMs[(int)Math.Ceiling(count * share) - 1];
         }

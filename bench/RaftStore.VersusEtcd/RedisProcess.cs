@@ -28,19 +28,22 @@ internal sealed class RedisProcess(string directory, int port) : IDisposable
         throw new IOException($"redis-server has exited. Was it built with TLS? Its log ends: {last}");
     }
 
-    public async Task<IConnectionMultiplexer> ConnectAsync() => await ConnectionMultiplexer.ConnectAsync(new ConfigurationOptions
-    {
-        EndPoints = { { "127.0.0.1", port } },
-        Ssl = true,
-        SslClientAuthenticationOptions = host =>
-        {
-            System.Net.Security.SslClientAuthenticationOptions tls = Credentials.ClientOptions();
-            tls.TargetHost = host;
-            return tls;
-        },
-        User = Credentials.User,
-        Password = _password,
-    });
+    public async Task<IConnectionMultiplexer> ConnectAsync() =>
+        await ConnectionMultiplexer.ConnectAsync(
+            new ConfigurationOptions
+            {
+                EndPoints = { { "127.0.0.1", port } },
+                Ssl = true,
+                SslClientAuthenticationOptions = host =>
+                {
+                    System.Net.Security.SslClientAuthenticationOptions tls = Credentials.ClientOptions();
+                    tls.TargetHost = host;
+                    return tls;
+                },
+                User = Credentials.User,
+                Password = _password,
+            }
+        );
 
     public void Dispose()
     {
@@ -62,16 +65,37 @@ internal sealed class RedisProcess(string directory, int port) : IDisposable
     {
         string[] command =
         [
-            "redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", port.ToString(), "--save", "",
-            "--tls-cert-file", Credentials.CertificateFile, "--tls-key-file", Credentials.KeyFile, "--tls-ca-cert-file", Credentials.CaFile,
-            "--user", Credentials.User, "on", $">{_password}", "~*", "&*", "+@all",
+            "redis-server",
+            "--bind",
+            "127.0.0.1",
+            "--port",
+            "0",
+            "--tls-port",
+            port.ToString(),
+            "--save",
+            "",
+            "--tls-cert-file",
+            Credentials.CertificateFile,
+            "--tls-key-file",
+            Credentials.KeyFile,
+            "--tls-ca-cert-file",
+            Credentials.CaFile,
+            "--user",
+            Credentials.User,
+            "on",
+            $">{_password}",
+            "~*",
+            "&*",
+            "+@all",
         ];
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             Directory.CreateDirectory(directory);
             Credentials.Write(directory);
-            _process = Process.Start(new ProcessStartInfo("setsid", command) { WorkingDirectory = directory, RedirectStandardOutput = true })!;
+            _process = Process.Start(
+                new ProcessStartInfo("setsid", command) { WorkingDirectory = directory, RedirectStandardOutput = true }
+            )!;
             return _process.StandardOutput;
         }
     }

@@ -6,9 +6,14 @@ using RaftStore.Etcd;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>Measures what watchers on read replicas cost the leader: its CPU time per put with them, and with the same replicas without them.</summary>
-/// <remarks>Puts go to the voters at a fixed rate, so that all rounds form batches of the same size. Each watcher has a key of its own, except that every
-/// thousandth watches all keys. All watchers get progress notifications.</remarks>
+/// <summary>
+/// Measures what watchers on read replicas cost the leader: its CPU time per put with them, and with the same replicas
+/// without them.
+/// </summary>
+/// <remarks>
+/// Puts go to the voters at a fixed rate, so that all rounds form batches of the same size. Each watcher has a key of
+/// its own, except that every thousandth watches all keys. All watchers get progress notifications.
+/// </remarks>
 internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster replicas)
 {
     private const int WatchesPerStream = 100;
@@ -30,8 +35,11 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
         await replicas.StartEmptyAsync();
         await voters.FindLeaderAsync();
         await Workloads.OpenLoopAsync(voters, _watchers, _rate, Math.Min(WarmUpSeconds, 10 * settings.Seconds));
-        (string Name, Func<CancellationToken, Task<List<Task>>>? Open, List<(double CpuUs, long Events)> Rounds)[] cases =
-            [("none", null, []), ("etcd's API", OpenEtcdAsync, []), ("HTTP API", OpenHttpAsync, [])];
+        (
+            string Name,
+            Func<CancellationToken, Task<List<Task>>>? Open,
+            List<(double CpuUs, long Events)> Rounds
+        )[] cases = [("none", null, []), ("etcd's API", OpenEtcdAsync, []), ("HTTP API", OpenHttpAsync, [])];
         for (int round = 0; round < settings.Rounds; round++)
         {
             foreach (var one in cases)
@@ -40,21 +48,30 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
             }
         }
 
-        Console.WriteLine($"3 voters, 3 read replicas, {_watchers} watchers, {_rate} puts/s. Median of {settings.Rounds} rounds.\n");
-        Console.WriteLine("| watchers | leader's CPU µs/put | ratio | each round | events delivered |\n| --- | --: | --: | --- | --: |");
+        Console.WriteLine(
+            $"3 voters, 3 read replicas, {_watchers} watchers, {_rate} puts/s. Median of {settings.Rounds} rounds.\n"
+        );
+        Console.WriteLine(
+            "| watchers | leader's CPU µs/put | ratio | each round | events delivered |\n| --- | --: | --: | --- | --: |"
+        );
         foreach ((string name, _, var rounds) in cases)
         {
-            Console.WriteLine($"| {name} | {Median(rounds):F0} | {Median(rounds) / Median(cases[0].Rounds):F2} "
-                + $"| {string.Join(' ', rounds.Select(one => (long)one.CpuUs))} | {rounds.Sum(one => one.Events)} |");
+            Console.WriteLine(
+                $"| {name} | {Median(rounds):F0} | {Median(rounds) / Median(cases[0].Rounds):F2} "
+                    + $"| {string.Join(' ', rounds.Select(one => (long)one.CpuUs))} | {rounds.Sum(one => one.Events)} |"
+            );
         }
     }
 
-    private static double Median(List<(double CpuUs, long Events)> rounds) => rounds.Select(one => one.CpuUs).Order().ElementAt(rounds.Count / 2);
+    private static double Median(List<(double CpuUs, long Events)> rounds) =>
+        rounds.Select(one => one.CpuUs).Order().ElementAt(rounds.Count / 2);
 
     private static bool WatchesAll(int watcher) => watcher % PrefixWatcherEvery == 0;
 
     private async Task<long> RevisionAsync() =>
-        (await voters.Client(0).CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) })).Header!.Revision;
+        (await voters.Client(0).CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) }))
+            .Header!
+            .Revision;
 
     private async Task<(double CpuUs, long Events)> MeasureAsync(Func<CancellationToken, Task<List<Task>>>? open)
     {
@@ -67,10 +84,17 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
 
         // Watchers that get nothing would cost nothing. Those of all keys alone must get this many events.
         long expected = open is null ? 0 : puts * Enumerable.Range(0, _watchers).Count(WatchesAll);
-        for (Stopwatch waited = Stopwatch.StartNew(); Interlocked.Read(ref _events) < expected || readers.Exists(reader => reader.IsCompleted);)
+        for (
+            Stopwatch waited = Stopwatch.StartNew();
+            Interlocked.Read(ref _events) < expected || readers.Exists(reader => reader.IsCompleted);
+
+        )
         {
             await (readers.Find(reader => reader.IsCompleted) ?? Task.Delay(10));
-            _ = waited.Elapsed < DeliveryTimeout ? 0 : throw new InvalidDataException($"The watchers got {_events} of at least {expected} events.");
+            _ =
+                waited.Elapsed < DeliveryTimeout
+                    ? 0
+                    : throw new InvalidDataException($"The watchers got {_events} of at least {expected} events.");
         }
 
         await end.CancelAsync();
@@ -81,20 +105,36 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
         return (cpu.TotalMicroseconds / puts, _events);
     }
 
-    private async Task<List<Task>> OpenEtcdAsync(CancellationToken end) => [.. await Task.WhenAll(
-        Enumerable.Range(0, _watchers).Chunk(WatchesPerStream).Select(async (watchers, number) =>
-        {
-            var stream = replicas.Client(number).AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(cancellationToken: end));
-            foreach (int watcher in watchers)
-            {
-                WatchCreateRequest create = WatchesAll(watcher)
-                    ? new() { Key = Requests.Prefix, RangeEnd = Requests.PrefixEnd, ProgressNotify = true }
-                    : new() { Key = Requests.Key(watcher), ProgressNotify = true };
-                await stream.CreateAsync(create);
-            }
+    private async Task<List<Task>> OpenEtcdAsync(CancellationToken end) =>
+        [
+            .. await Task.WhenAll(
+                Enumerable
+                    .Range(0, _watchers)
+                    .Chunk(WatchesPerStream)
+                    .Select(
+                        async (watchers, number) =>
+                        {
+                            var stream = replicas
+                                .Client(number)
+                                .AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(cancellationToken: end));
+                            foreach (int watcher in watchers)
+                            {
+                                WatchCreateRequest create = WatchesAll(watcher)
+                                    ? new()
+                                    {
+                                        Key = Requests.Prefix,
+                                        RangeEnd = Requests.PrefixEnd,
+                                        ProgressNotify = true,
+                                    }
+                                    : new() { Key = Requests.Key(watcher), ProgressNotify = true };
+                                await stream.CreateAsync(create);
+                            }
 
-            return ReadAsync(stream.ResponseStream);
-        }))];
+                            return ReadAsync(stream.ResponseStream);
+                        }
+                    )
+            ),
+        ];
 
     private async Task ReadAsync(IAsyncStreamReader<WatchResponse> stream)
     {
@@ -117,9 +157,14 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
         List<Task> readers = [];
         foreach (int[] watchers in Enumerable.Range(0, _watchers).Chunk(WatchesPerStream))
         {
-            Stream[] streams = await Task.WhenAll(watchers.Select(watcher => http.GetStreamAsync(
-                $"{urls[watcher % urls.Length]}/v1/watch?prefix={Encoding.ASCII.GetString(WatchesAll(watcher) ? Requests.Prefix : Requests.Key(watcher))}",
-                end)));
+            Stream[] streams = await Task.WhenAll(
+                watchers.Select(watcher =>
+                    http.GetStreamAsync(
+                        $"{urls[watcher % urls.Length]}/v1/watch?prefix={Encoding.ASCII.GetString(WatchesAll(watcher) ? Requests.Prefix : Requests.Key(watcher))}",
+                        end
+                    )
+                )
+            );
             readers.AddRange(streams.Select(stream => ReadAsync(stream, end)));
         }
 

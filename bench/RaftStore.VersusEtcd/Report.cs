@@ -17,13 +17,25 @@ internal static class Report
     /// <summary>Replaces the files of one part, and leaves those of the others.</summary>
     public static void Write(Results results, string directory)
     {
-        File.WriteAllText(Path.Combine(directory, JsonOf(results.Part)), JsonSerializer.Serialize(results, Results.Json) + "\n");
-        string page = results.Part == Part.Busy ? BusyPage(results, directory) : ProductionReport.Page(results, directory);
+        File.WriteAllText(
+            Path.Combine(directory, JsonOf(results.Part)),
+            JsonSerializer.Serialize(results, Results.Json) + "\n"
+        );
+        string page =
+            results.Part == Part.Busy ? BusyPage(results, directory) : ProductionReport.Page(results, directory);
         File.WriteAllText(Path.Combine(directory, PageOf(results.Part)), page);
     }
 
     /// <summary>Writes a plot, and returns the Markdown that shows it. A plot without points is deleted.</summary>
-    public static string Plot(Results results, string directory, string name, Scenario scenario, string axis, string unit, params Metric[] metrics)
+    public static string Plot(
+        Results results,
+        string directory,
+        string name,
+        Scenario scenario,
+        string axis,
+        string unit,
+        params Metric[] metrics
+    )
     {
         string path = Path.Combine(directory, $"{name}.svg");
         File.Delete(path);
@@ -36,79 +48,138 @@ internal static class Report
         return $"![{unit} against {axis}]({name}.svg)";
     }
 
-    public static Metric[] MetricsOf(Scenario scenario) => scenario switch
-    {
-        Scenario.Empty or Scenario.Filled => [Metric.OpsPerSecond, Metric.P99Ms, Metric.ServerCpuMicrosPerOp],
-        Scenario.Rate => [Metric.OpsPerSecond, Metric.P50Ms, Metric.P99Ms, Metric.P999Ms],
-        Scenario.Watchers => [Metric.DeliveryMs, Metric.ServerCpuMicrosPerOp],
-        Scenario.Keys => [Metric.LoadSeconds, Metric.RestartSeconds, Metric.PageMs, Metric.MemoryMiB, Metric.PeakMemoryMiB, Metric.DiskMiB],
-        Scenario.Agents =>
-        [
-            Metric.CpuMsPerSecond, Metric.LeaderCpuMsPerSecond, Metric.DiskKiBPerSecond, Metric.AgentKiB, Metric.ConnectCpuMs, Metric.BroadcastMs,
-            Metric.TotalMemoryMiB, Metric.LeaderMemoryMiB, Metric.OpenFiles, Metric.RenewalsPerSecond, Metric.RenewalP50Ms, Metric.RenewalP99Ms,
-        ],
-        Scenario.Watches => [Metric.WatchKiB, Metric.OpenCpuMicros, Metric.CpuMsPerSecond, Metric.ServerCpuMicrosPerOp],
-        Scenario.Failover => [Metric.P50Ms],
-        Scenario.Large => [Metric.MsPerOp, Metric.ServerCpuMicrosPerOp],
-        Scenario.Objects => [Metric.LoadSeconds, Metric.ColdStartSeconds, Metric.JoinSeconds, Metric.BackupSeconds, Metric.BackupMiB],
-        _ => throw new ArgumentOutOfRangeException(nameof(scenario)),
-    };
+    public static Metric[] MetricsOf(Scenario scenario) =>
+        scenario switch
+        {
+            Scenario.Empty or Scenario.Filled => [Metric.OpsPerSecond, Metric.P99Ms, Metric.ServerCpuMicrosPerOp],
+            Scenario.Rate => [Metric.OpsPerSecond, Metric.P50Ms, Metric.P99Ms, Metric.P999Ms],
+            Scenario.Watchers => [Metric.DeliveryMs, Metric.ServerCpuMicrosPerOp],
+            Scenario.Keys =>
+            [
+                Metric.LoadSeconds,
+                Metric.RestartSeconds,
+                Metric.PageMs,
+                Metric.MemoryMiB,
+                Metric.PeakMemoryMiB,
+                Metric.DiskMiB,
+            ],
+            Scenario.Agents =>
+            [
+                Metric.CpuMsPerSecond,
+                Metric.LeaderCpuMsPerSecond,
+                Metric.DiskKiBPerSecond,
+                Metric.AgentKiB,
+                Metric.ConnectCpuMs,
+                Metric.BroadcastMs,
+                Metric.TotalMemoryMiB,
+                Metric.LeaderMemoryMiB,
+                Metric.OpenFiles,
+                Metric.RenewalsPerSecond,
+                Metric.RenewalP50Ms,
+                Metric.RenewalP99Ms,
+            ],
+            Scenario.Watches =>
+            [
+                Metric.WatchKiB,
+                Metric.OpenCpuMicros,
+                Metric.CpuMsPerSecond,
+                Metric.ServerCpuMicrosPerOp,
+            ],
+            Scenario.Failover => [Metric.P50Ms],
+            Scenario.Large => [Metric.MsPerOp, Metric.ServerCpuMicrosPerOp],
+            Scenario.Objects =>
+            [
+                Metric.LoadSeconds,
+                Metric.ColdStartSeconds,
+                Metric.JoinSeconds,
+                Metric.BackupSeconds,
+                Metric.BackupMiB,
+            ],
+            _ => throw new ArgumentOutOfRangeException(nameof(scenario)),
+        };
 
-    public static string Label(Metric metric) => metric switch
-    {
-        Metric.OpsPerSecond => "ops/s",
-        Metric.P50Ms => "p50 ms",
-        Metric.P99Ms => "p99 ms",
-        Metric.P999Ms => "p99.9 ms",
-        Metric.ServerCpuMicrosPerOp => "CPU µs/op",
-        Metric.DeliveryMs => "delivery ms",
-        Metric.LoadSeconds => "load s",
-        Metric.MemoryMiB => "memory MiB",
-        Metric.PeakMemoryMiB => "peak memory MiB",
-        Metric.DiskMiB => "disk MiB",
-        Metric.RestartSeconds => "restart s",
-        Metric.PageMs => "page ms",
-        Metric.CpuMsPerSecond => "CPU ms/s",
-        Metric.LeaderCpuMsPerSecond => "leader's CPU ms/s",
-        Metric.DiskKiBPerSecond => "disk KiB/s",
-        Metric.TotalMemoryMiB => "total memory MiB",
-        Metric.LeaderMemoryMiB => "leader's memory MiB",
-        Metric.AgentKiB => "KiB per agent",
-        Metric.OpenFiles => "open files",
-        Metric.ConnectCpuMs => "CPU ms per connect",
-        Metric.BroadcastMs => "broadcast ms",
-        Metric.RenewalsPerSecond => "renewals/s",
-        Metric.RenewalP50Ms => "renewal p50 ms",
-        Metric.RenewalP99Ms => "renewal p99 ms",
-        Metric.WatchKiB => "KiB per watch",
-        Metric.OpenCpuMicros => "CPU µs to open",
-        Metric.MsPerOp => "ms/op",
-        Metric.ColdStartSeconds => "cold start s",
-        Metric.JoinSeconds => "join s",
-        Metric.BackupSeconds => "backup s",
-        Metric.BackupMiB => "backup MiB",
-        _ => throw new ArgumentOutOfRangeException(nameof(metric)),
-    };
+    public static string Label(Metric metric) =>
+        metric switch
+        {
+            Metric.OpsPerSecond => "ops/s",
+            Metric.P50Ms => "p50 ms",
+            Metric.P99Ms => "p99 ms",
+            Metric.P999Ms => "p99.9 ms",
+            Metric.ServerCpuMicrosPerOp => "CPU µs/op",
+            Metric.DeliveryMs => "delivery ms",
+            Metric.LoadSeconds => "load s",
+            Metric.MemoryMiB => "memory MiB",
+            Metric.PeakMemoryMiB => "peak memory MiB",
+            Metric.DiskMiB => "disk MiB",
+            Metric.RestartSeconds => "restart s",
+            Metric.PageMs => "page ms",
+            Metric.CpuMsPerSecond => "CPU ms/s",
+            Metric.LeaderCpuMsPerSecond => "leader's CPU ms/s",
+            Metric.DiskKiBPerSecond => "disk KiB/s",
+            Metric.TotalMemoryMiB => "total memory MiB",
+            Metric.LeaderMemoryMiB => "leader's memory MiB",
+            Metric.AgentKiB => "KiB per agent",
+            Metric.OpenFiles => "open files",
+            Metric.ConnectCpuMs => "CPU ms per connect",
+            Metric.BroadcastMs => "broadcast ms",
+            Metric.RenewalsPerSecond => "renewals/s",
+            Metric.RenewalP50Ms => "renewal p50 ms",
+            Metric.RenewalP99Ms => "renewal p99 ms",
+            Metric.WatchKiB => "KiB per watch",
+            Metric.OpenCpuMicros => "CPU µs to open",
+            Metric.MsPerOp => "ms/op",
+            Metric.ColdStartSeconds => "cold start s",
+            Metric.JoinSeconds => "join s",
+            Metric.BackupSeconds => "backup s",
+            Metric.BackupMiB => "backup MiB",
+            _ => throw new ArgumentOutOfRangeException(nameof(metric)),
+        };
 
-    public static string Number(double? value)
-        => value?.ToString(value switch { >= 100 => "N0", >= 10 => "N1", _ => "N2" }) ?? "–";
+    public static string Number(double? value) =>
+        value?.ToString(
+            value switch
+            {
+                >= 100 => "N0",
+                >= 10 => "N1",
+                _ => "N2",
+            }
+        ) ?? "–";
 
     /// <summary>The versions and flags of the stores.</summary>
-    public static string Flags(Results results)
-        => string.Join("\n\n", results.Stores.Select(store => $"Flags of the first node of {store.Name} {store.Version}:\n\n    {store.Flags}"));
+    public static string Flags(Results results) =>
+        string.Join(
+            "\n\n",
+            results.Stores.Select(store =>
+                $"Flags of the first node of {store.Name} {store.Version}:\n\n    {store.Flags}"
+            )
+        );
 
     public static string Table(Results results, Scenario scenario, string sizeLabel, Metric[]? metrics = null)
     {
         metrics ??= MetricsOf(scenario);
         bool hasWorkloads = scenario is Scenario.Empty or Scenario.Filled or Scenario.Large or Scenario.Failover;
         string[] others = results.Stores.Length > 1 ? [results.Stores[1].Name, "ratio"] : [];
-        string[] header = ["workload", sizeLabel, .. metrics.SelectMany(metric => others.Prepend($"{results.Stores[0].Name} {Label(metric)}"))];
+        string[] header =
+        [
+            "workload",
+            sizeLabel,
+            .. metrics.SelectMany(metric => others.Prepend($"{results.Stores[0].Name} {Label(metric)}")),
+        ];
         List<IEnumerable<string>> lines = [header, header.Select(_ => "--:")];
         foreach ((string workload, int size) in results.Rows(scenario))
         {
-            bool Failed(StoreInfo store) => results.Rounds(scenario, store.Name, workload, size).Any(sample => sample.Failure is not null);
-            string[] cells = [.. metrics.SelectMany(metric => Cells([.. results.Stores.Select(
-                store => Failed(store) ? double.NaN : results.Median(scenario, store.Name, workload, size, metric))]))];
+            bool Failed(StoreInfo store) =>
+                results.Rounds(scenario, store.Name, workload, size).Any(sample => sample.Failure is not null);
+            string[] cells =
+            [
+                .. metrics.SelectMany(metric =>
+                    Cells([
+                        .. results.Stores.Select(store =>
+                            Failed(store) ? double.NaN : results.Median(scenario, store.Name, workload, size, metric)
+                        ),
+                    ])
+                ),
+            ];
             if (cells.Any(cell => cell != Number(null)))
             {
                 lines.Add([workload, $"{size:N0}", .. cells]);
@@ -120,12 +191,20 @@ internal static class Report
 
     private static string BusyPage(Results results, string directory)
     {
-        string PlotOne(string name, Scenario scenario, string axis, Metric metric) => Plot(results, directory, name, scenario, axis, Label(metric), metric);
-        string[] others = [.. Enum.GetValues<Part>().Where(part => part != Part.Busy && File.Exists(Path.Combine(directory, PageOf(part))))
-            .Select(part => $"[{NameOf(part)}]({PageOf(part)})")];
+        string PlotOne(string name, Scenario scenario, string axis, Metric metric) =>
+            Plot(results, directory, name, scenario, axis, Label(metric), metric);
+        string[] others =
+        [
+            .. Enum.GetValues<Part>()
+                .Where(part => part != Part.Busy && File.Exists(Path.Combine(directory, PageOf(part))))
+                .Select(part => $"[{NameOf(part)}]({PageOf(part)})"),
+        ];
         Metric[] keyCosts = MetricsOf(Scenario.Keys);
         return $"""
-            {Introduction(results, others.Length > 0 ? $" The other parts use mutual TLS: {string.Join(", ", others)}." : "")}
+            {Introduction(
+                results,
+                others.Length > 0 ? $" The other parts use mutual TLS: {string.Join(", ", others)}." : ""
+            )}
 
             ## Empty store
 
@@ -141,12 +220,23 @@ internal static class Report
 
             ## Latency against rate
 
-            Open loop: puts to the empty store, for {Comparison.RoundsPerRate * results.Settings.Seconds:0.##} s at each rate.
+            Open loop: puts to the empty store, for {Comparison.RoundsPerRate
+                * results.Settings.Seconds:0.##} s at each rate.
             Latency counts from the intended send time. If ops/s stays below the rate, the store is saturated: its latency grows as long as the run lasts.
 
             {Table(results, Scenario.Rate, "puts/s")}
 
-            {Plot(results, directory, "latency", Scenario.Rate, "puts a second", "latency ms", Metric.P50Ms, Metric.P99Ms, Metric.P999Ms)}
+            {Plot(
+                results,
+                directory,
+                "latency",
+                Scenario.Rate,
+                "puts a second",
+                "latency ms",
+                Metric.P50Ms,
+                Metric.P99Ms,
+                Metric.P999Ms
+            )}
 
             ## Cost against keys
 
@@ -180,18 +270,24 @@ internal static class Report
     private static string Introduction(Results results, string otherParts)
     {
         Settings settings = results.Settings;
-        IEnumerable<string> errors = results.Stores.Select(store
-            => $"{store.Name} {results.Samples.Where(sample => sample.Store == store.Name).Sum(sample => sample.Values.GetValueOrDefault(Metric.Errors)):N0}");
+        IEnumerable<string> errors = results.Stores.Select(store =>
+            $"{store.Name} {results.Samples.Where(sample => sample.Store == store.Name).Sum(sample => sample.Values.GetValueOrDefault(Metric.Errors)):N0}"
+        );
         return $"""
             # {string.Join(" and ", results.Stores.Select(store => store.Name))}, measured
 
             This page is about busy clients without TLS.{otherParts}
 
-            Written by `scripts/bench.sh` on {results.Date:yyyy-MM-dd}.{(results.IsComplete ? "" : " **The run failed, so results are missing.**")}
+            Written by `scripts/bench.sh` on {results.Date:yyyy-MM-dd}.{(
+                results.IsComplete ? "" : " **The run failed, so results are missing.**"
+            )}
             Every round is in [results.json](results.json). To repeat it:
 
                 scripts/bench.sh --only busy --keys {settings.Keys} --rounds {settings.Rounds} --seconds {settings.Seconds} \
-                  --clients {string.Join(',', settings.Clients)} --rates {string.Join(',', settings.Rates)} --watchers {string.Join(',', settings.Watchers)}
+                  --clients {string.Join(',', settings.Clients)} --rates {string.Join(
+                ',',
+                settings.Rates
+            )} --watchers {string.Join(',', settings.Watchers)}
 
             - Machine: {results.Machine}.
             - Each store has three nodes on loopback, which sync to disk and share the machine with the client.
@@ -208,6 +304,8 @@ internal static class Report
     private static string[] Cells(double?[] medians)
     {
         IEnumerable<string> cells = medians.Select(median => median is double.NaN ? "failed" : Number(median));
-        return medians is [var ours, var theirs] ? [.. cells, Number(ours >= 0 && theirs > 0 ? ours / theirs : null)] : [.. cells];
+        return medians is [var ours, var theirs]
+            ? [.. cells, Number(ours >= 0 && theirs > 0 ? ours / theirs : null)]
+            : [.. cells];
     }
 }

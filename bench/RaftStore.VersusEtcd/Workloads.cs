@@ -17,27 +17,47 @@ internal static class Workloads
     /// <summary>Keeps 1,000 watchers to half a million events, which take seconds.</summary>
     public const int WatchedPuts = 500;
 
-    /// <summary>Bounds the open loop's memory. Requests beyond it wait in the client, and that wait counts as latency.</summary>
+    /// <summary>
+    /// Bounds the open loop's memory. Requests beyond it wait in the client, and that wait counts as latency.
+    /// </summary>
     private const int MaxInFlight = 1000;
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Each client sends its next request when the last one has completed.</summary>
-    public static async Task<Dictionary<Metric, double>> ClosedLoopAsync(Cluster cluster, string workload, int keys, int clients, double seconds)
+    public static async Task<Dictionary<Metric, double>> ClosedLoopAsync(
+        Cluster cluster,
+        string workload,
+        int keys,
+        int clients,
+        double seconds
+    )
     {
         Recorder recorder = new(cluster);
-        await Task.WhenAll(Enumerable.Range(0, clients).Select(cluster.Client).Select(async client =>
-        {
-            while (recorder.Elapsed.TotalSeconds < seconds)
-            {
-                await recorder.RecordAsync(recorder.Elapsed, () => client.SendAsync(workload, keys));
-            }
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, clients)
+                .Select(cluster.Client)
+                .Select(async client =>
+                {
+                    while (recorder.Elapsed.TotalSeconds < seconds)
+                    {
+                        await recorder.RecordAsync(recorder.Elapsed, () => client.SendAsync(workload, keys));
+                    }
+                })
+        );
         return recorder.Finish();
     }
 
-    /// <summary>Sends puts on a fixed schedule. Latency counts from the intended send time, which avoids coordinated omission.</summary>
-    public static async Task<Dictionary<Metric, double>> OpenLoopAsync(Cluster cluster, int keys, int rate, double seconds)
+    /// <summary>
+    /// Sends puts on a fixed schedule. Latency counts from the intended send time, which avoids coordinated omission.
+    /// </summary>
+    public static async Task<Dictionary<Metric, double>> OpenLoopAsync(
+        Cluster cluster,
+        int keys,
+        int rate,
+        double seconds
+    )
     {
         using SemaphoreSlim permits = new(MaxInFlight);
         Recorder recorder = new(cluster);
@@ -59,12 +79,19 @@ internal static class Workloads
             }
         }
 
-        await Task.Factory.StartNew(Schedule, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        await Task.Factory.StartNew(
+            Schedule,
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
         await Task.WhenAll(puts);
         return recorder.Finish();
     }
 
-    /// <summary>Writes the keys with the numbers from <paramref name="start"/> up to, but without, <paramref name="end"/>.</summary>
+    /// <summary>
+    /// Writes the keys with the numbers from <paramref name="start"/> up to, but without, <paramref name="end"/>.
+    /// </summary>
     /// <returns>The time that it took, and how many transactions had to be retried.</returns>
     public static async Task<(TimeSpan Time, int Errors)> LoadAsync(Cluster cluster, int start, int end)
     {
@@ -72,39 +99,64 @@ internal static class Workloads
         int errors = 0;
         long began = Stopwatch.GetTimestamp();
         ParallelOptions options = new() { MaxDegreeOfParallelism = Writers };
-        await Parallel.ForEachAsync(Enumerable.Range(start, end - start).Chunk(TransactionKeys).Index(), options, async (batch, cancellation) =>
-        {
-            for (int attempt = 1; ; attempt++)
+        await Parallel.ForEachAsync(
+            Enumerable.Range(start, end - start).Chunk(TransactionKeys).Index(),
+            options,
+            async (batch, cancellation) =>
             {
-                try
+                for (int attempt = 1; ; attempt++)
                 {
-                    await cluster.Client(batch.Index).PutManyAsync(batch.Item);
-                    return;
-                }
-                catch (RpcException) when (attempt < MaxAttempts)
-                {
-                    Interlocked.Increment(ref errors);
-                    await Task.Delay(RetryInterval, cancellation);
+                    try
+                    {
+                        await cluster.Client(batch.Index).PutManyAsync(batch.Item);
+                        return;
+                    }
+                    catch (RpcException) when (attempt < MaxAttempts)
+                    {
+                        Interlocked.Increment(ref errors);
+                        await Task.Delay(RetryInterval, cancellation);
+                    }
                 }
             }
-        });
+        );
         return (Stopwatch.GetElapsedTime(began), errors);
     }
 
     /// <summary>Measures from the first put until every watcher has every event.</summary>
     /// <param name="maxStreams">The watchers share this many streams. By default, each has its own.</param>
-    public static async Task<Dictionary<Metric, double>> FanOutAsync(Cluster cluster, int keys, int watchers, int maxStreams = int.MaxValue)
+    public static async Task<Dictionary<Metric, double>> FanOutAsync(
+        Cluster cluster,
+        int keys,
+        int watchers,
+        int maxStreams = int.MaxValue
+    )
     {
         // Starting after a known revision keeps earlier puts out, even on a follower that has not applied them yet.
-        long revision = (await cluster.Client(0).CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) })).Header!.Revision;
-        WatchCreateRequest create = new() { Key = Requests.Prefix, RangeEnd = Requests.PrefixEnd, StartRevision = revision + 1 };
-        int[] watchersOf = [.. Enumerable.Range(0, watchers).CountBy(watcher => watcher % maxStreams).Select(stream => stream.Value)];
+        long revision = (
+            await cluster.Client(0).CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) })
+        )
+            .Header!
+            .Revision;
+        WatchCreateRequest create = new()
+        {
+            Key = Requests.Prefix,
+            RangeEnd = Requests.PrefixEnd,
+            StartRevision = revision + 1,
+        };
+        int[] watchersOf =
+        [
+            .. Enumerable.Range(0, watchers).CountBy(watcher => watcher % maxStreams).Select(stream => stream.Value),
+        ];
         List<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> streams = [];
         try
         {
             for (int i = 0; i < watchersOf.Length; i++)
             {
-                streams.Add(cluster.Client(i).AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(deadline: DateTime.UtcNow.AddMinutes(5))));
+                streams.Add(
+                    cluster
+                        .Client(i)
+                        .AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(deadline: DateTime.UtcNow.AddMinutes(5)))
+                );
                 for (int watcher = 0; watcher < watchersOf[i]; watcher++)
                 {
                     await streams[i].CreateAsync(create);
@@ -112,15 +164,25 @@ internal static class Workloads
             }
 
             Recorder recorder = new(cluster);
-            Task delivered = Task.WhenAll(streams.Select((stream, i) => stream.ResponseStream.ReadEventsAsync(watchersOf[i] * WatchedPuts)));
-            await Parallel.ForAsync(0, WatchedPuts, new ParallelOptions { MaxDegreeOfParallelism = Writers }, async (put, cancellation) =>
-            {
-                // The watchers would wait in vain for a put that was refused.
-                while (!await recorder.RecordAsync(recorder.Elapsed, () => cluster.Client(put).SendAsync("put", keys)) && !delivered.IsCompleted)
+            Task delivered = Task.WhenAll(
+                streams.Select((stream, i) => stream.ResponseStream.ReadEventsAsync(watchersOf[i] * WatchedPuts))
+            );
+            await Parallel.ForAsync(
+                0,
+                WatchedPuts,
+                new ParallelOptions { MaxDegreeOfParallelism = Writers },
+                async (put, cancellation) =>
                 {
-                    await Task.Delay(RetryInterval, cancellation);
+                    // The watchers would wait in vain for a put that was refused.
+                    while (
+                        !await recorder.RecordAsync(recorder.Elapsed, () => cluster.Client(put).SendAsync("put", keys))
+                        && !delivered.IsCompleted
+                    )
+                    {
+                        await Task.Delay(RetryInterval, cancellation);
+                    }
                 }
-            });
+            );
             await delivered;
             double deliveryMs = recorder.Elapsed.TotalMilliseconds;
             return new(recorder.Finish()) { [Metric.DeliveryMs] = deliveryMs };

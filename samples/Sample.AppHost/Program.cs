@@ -5,7 +5,8 @@ var store = builder.AddRaftStore("store", nodeCount: 3);
 for (int i = 1; i <= 2; i++)
 {
     string name = $"web-{i}";
-    builder.AddProject<Projects.Sample_Web>(name)
+    builder
+        .AddProject<Projects.Sample_Web>(name)
         .WithHttpEndpoint(port: 5100 + i)
         .WithHttpHealthCheck("/health")
         .WithEnvironment("Instance", name)

@@ -25,16 +25,23 @@ public sealed class SampleTests : IDisposable
     {
         await using (DistributedApplication app = await StartAsync())
         {
-            using HttpClient first = app.CreateHttpClient("web-1"), second = app.CreateHttpClient("web-2");
+            using HttpClient first = app.CreateHttpClient("web-1"),
+                second = app.CreateHttpClient("web-2");
             await ExecuteAsync(app, "store-n1", KnownResourceCommands.StopCommand);
-            await app.ResourceNotifications.WaitForResourceAsync("store-n1", KnownResourceStates.TerminalStates, Deadline);
+            await app.ResourceNotifications.WaitForResourceAsync(
+                "store-n1",
+                KnownResourceStates.TerminalStates,
+                Deadline
+            );
 
             // Live configuration: one instance writes it, and the other sees it.
             (await first.PutAsync("/greeting/Bonjour", null, Deadline)).EnsureSuccessStatusCode();
             await WaitForAsync(second, status => status.Greeting == "Bonjour");
 
             // The fenced lock: no ticket is sold twice.
-            int[] tickets = await Task.WhenAll(Enumerable.Range(0, 20).Select(i => BuyTicketAsync(i % 2 == 0 ? first : second)));
+            int[] tickets = await Task.WhenAll(
+                Enumerable.Range(0, 20).Select(i => BuyTicketAsync(i % 2 == 0 ? first : second))
+            );
             Assert.Equal(Enumerable.Range(1, 20), tickets.Order());
 
             // The leader-elected job: it moves when its instance stops.
@@ -43,7 +50,11 @@ public sealed class SampleTests : IDisposable
             await WaitForAsync(leader == "web-1" ? second : first, status => status.JobRunsOn == status.Instance);
 
             await ExecuteAsync(app, "store-n1", KnownResourceCommands.StartCommand);
-            await app.ResourceNotifications.WaitForResourceHealthyAsync("store-n1", WaitBehavior.WaitOnResourceUnavailable, Deadline);
+            await app.ResourceNotifications.WaitForResourceHealthyAsync(
+                "store-n1",
+                WaitBehavior.WaitOnResourceUnavailable,
+                Deadline
+            );
         }
 
         await using DistributedApplication restarted = await StartAsync();
@@ -54,7 +65,9 @@ public sealed class SampleTests : IDisposable
     private async Task<DistributedApplication> StartAsync()
     {
         var builder = await DistributedApplicationTestingBuilder.CreateAsync<Projects.Sample_AppHost>(Deadline);
-        builder.CreateResourceBuilder<RaftStore.Aspire.Hosting.RaftStoreResource>("store").WithDataDirectory(_data.FullName);
+        builder
+            .CreateResourceBuilder<RaftStore.Aspire.Hosting.RaftStoreResource>("store")
+            .WithDataDirectory(_data.FullName);
         DistributedApplication app = await builder.BuildAsync(Deadline);
         try
         {
@@ -71,7 +84,10 @@ public sealed class SampleTests : IDisposable
     }
 
     private async Task ExecuteAsync(DistributedApplication app, string resource, string command) =>
-        Assert.True((await app.ResourceCommands.ExecuteCommandAsync(resource, command, Deadline)).Success, $"{command} {resource} failed.");
+        Assert.True(
+            (await app.ResourceCommands.ExecuteCommandAsync(resource, command, Deadline)).Success,
+            $"{command} {resource} failed."
+        );
 
     private async Task<int> BuyTicketAsync(HttpClient web)
     {

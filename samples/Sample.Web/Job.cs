@@ -14,8 +14,11 @@ internal sealed class Job(IRaftStoreClient store, LeaderTerm term, IOptions<Site
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
         do
         {
-            await store.Txn().Fenced(term.Fence).Put(RunsOnKey, site.Value.Instance, ttl: TimeSpan.FromSeconds(5)).CommitAsync(stoppingToken);
-        }
-        while (await timer.WaitForNextTickAsync(stoppingToken));
+            await store
+                .Txn()
+                .Fenced(term.Fence)
+                .Put(RunsOnKey, site.Value.Instance, ttl: TimeSpan.FromSeconds(5))
+                .CommitAsync(stoppingToken);
+        } while (await timer.WaitForNextTickAsync(stoppingToken));
     }
 }

@@ -12,11 +12,17 @@ builder.Services.AddLeaderElectedHostedService<Job>("job/leader");
 var app = builder.Build();
 app.MapHealthChecks("/health");
 
-app.MapGet("/", async (IOptionsSnapshot<Site> site, IRaftStoreClient store, CancellationToken ct) =>
-    new { site.Value.Instance, site.Value.Greeting, JobRunsOn = await store.GetStringAsync(Job.RunsOnKey, ct) });
+app.MapGet("/", async (IOptionsSnapshot<Site> site, IRaftStoreClient store, CancellationToken ct) => new
+    {
+        site.Value.Instance,
+        site.Value.Greeting,
+        JobRunsOn = await store.GetStringAsync(Job.RunsOnKey, ct),
+    });
 
 // Every instance reloads its configuration when a key below the prefix changes.
-app.MapPut("/greeting/{text}", (string text, IRaftStoreClient store, CancellationToken ct) => store.PutAsync("config/web/Greeting", text, ct));
+app.MapPut("/greeting/{text}", (string text, IRaftStoreClient store, CancellationToken ct) =>
+    store.PutAsync("config/web/Greeting", text, ct)
+);
 
 // For a plain counter, UpdateAsync is simpler. A lock suits work with several steps.
 app.MapPost("/tickets", async (IRaftStoreClient store, CancellationToken ct) =>

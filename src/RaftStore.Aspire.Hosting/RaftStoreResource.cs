@@ -9,15 +9,18 @@ public sealed class RaftStoreResource : Resource, IResourceWithConnectionString
     internal const string PeerEndpoint = "peer";
 
     internal RaftStoreResource(string name)
-        : base(name)
-    {
-    }
+        : base(name) { }
 
-    /// <summary>The processes of the nodes, named <c>NAME-n1</c>, <c>NAME-n2</c> and so on. The list is empty in Aspire's publish mode.</summary>
+    /// <summary>
+    /// The processes of the nodes, named <c>NAME-n1</c>, <c>NAME-n2</c> and so on. The list is empty in Aspire's
+    /// publish mode.
+    /// </summary>
     public IReadOnlyList<ExecutableResource> Nodes { get; internal set; } = [];
 
-    /// <summary>The endpoints of all nodes. When the application is published, the connection string comes from the parameter
-    /// <c>NAME-connection-string</c>.</summary>
+    /// <summary>
+    /// The endpoints of all nodes. When the application is published, the connection string comes from the parameter
+    /// <c>NAME-connection-string</c>.
+    /// </summary>
     public ReferenceExpression ConnectionStringExpression { get; internal set; } = ReferenceExpression.Empty;
 
     /// <summary>The data directory; null to use a folder under the AppHost's <c>obj</c> folder.</summary>

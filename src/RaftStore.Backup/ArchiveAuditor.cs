@@ -1,8 +1,13 @@
 namespace RaftStore.Backup;
 
-/// <summary>Reads a cluster's files in turn, newest first, to find those that were damaged or removed after they were written. Not thread-safe.</summary>
-/// <remarks>The auditor lists the changes between two backups at a time, so it never holds all names. It also follows the links between files, and
-/// tries the files that were lost earlier.</remarks>
+/// <summary>
+/// Reads a cluster's files in turn, newest first, to find those that were damaged or removed after they were written.
+/// Not thread-safe.
+/// </summary>
+/// <remarks>
+/// The auditor lists the changes between two backups at a time, so it never holds all names. It also follows the links
+/// between files, and tries the files that were lost earlier.
+/// </remarks>
 public sealed class ArchiveAuditor(BackupArchive archive)
 {
     private readonly SortedSet<ArchiveFile> _pending = new(ArchiveFile.ByName);
@@ -12,13 +17,19 @@ public sealed class ArchiveAuditor(BackupArchive archive)
 
     /// <summary>Reads the next file, and checks its checksums.</summary>
     /// <param name="progress">Receives the number of bytes read since its previous call.</param>
-    /// <returns>The file, and what is wrong with it or null. Null at the end of a pass; the next call starts another.</returns>
+    /// <returns>
+    /// The file, and what is wrong with it or null. Null at the end of a pass; the next call starts another.
+    /// </returns>
     /// <exception cref="BackupException">The target failed. The next call goes on with the following file.</exception>
     public (ArchiveFile File, string? Damage)? CheckNext(BackupManifest manifest, Action<int> progress)
     {
         while (TakeNext(manifest) is { } file)
         {
-            if ((manifest.Keeps(file) || manifest.Repaired.Contains(file)) && archive.CanRead(file) && !manifest.Lost.Contains(file))
+            if (
+                (manifest.Keeps(file) || manifest.Repaired.Contains(file))
+                && archive.CanRead(file)
+                && !manifest.Lost.Contains(file)
+            )
             {
                 // Read a bad file twice, in case the fault was on the way and not in the target.
                 return (file, Check(file, progress) is null ? null : Check(file, progress));
@@ -40,7 +51,11 @@ public sealed class ArchiveAuditor(BackupArchive archive)
 
         while (_listedFrom > manifest.FirstRevision && !(_pending.Max?.Revision >= _listedFrom))
         {
-            long from = manifest.Backups.Select(backup => backup.Revision).Where(revision => revision < _listedFrom).Append(manifest.FirstRevision).Max();
+            long from = manifest
+                .Backups.Select(backup => backup.Revision)
+                .Where(revision => revision < _listedFrom)
+                .Append(manifest.FirstRevision)
+                .Max();
             _pending.UnionWith(archive.ListChanges(manifest.Cluster, from, _listedFrom.Value));
             _listedFrom = from;
         }

@@ -7,7 +7,10 @@ namespace RaftStore.Backup;
 /// <summary>A store that was rebuilt from a backup and archived changes.</summary>
 /// <param name="Store">The store as of the requested revision or time. The caller owns the store.</param>
 /// <param name="LastEntry">The id of the newest log entry recorded in the restored files.</param>
-/// <param name="Warnings">What the operator should know: damaged files that were not needed, where the archive ends, and any doubts that were allowed.</param>
+/// <param name="Warnings">
+/// What the operator should know: damaged files that were not needed, where the archive ends, and any doubts that were
+/// allowed.
+/// </param>
 public sealed record RestoredStore(KvStore Store, EntryId LastEntry, IReadOnlyList<string> Warnings);
 
 /// <summary>One run of <see cref="BackupArchive.Restore"/>.</summary>
@@ -18,7 +21,10 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
     // The file that is being read, and is therefore to blame for a failure.
     private ArchiveFile? _reading;
 
-    /// <summary>Restores the point. If a file cannot be used, tries again without it, because other files may hold the same changes.</summary>
+    /// <summary>
+    /// Restores the point. If a file cannot be used, tries again without it, because other files may hold the same
+    /// changes.
+    /// </summary>
     public RestoredStore Run(BackupCatalog catalog)
     {
         List<BackupException> failures = [];
@@ -34,23 +40,35 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             catch (BackupException failure) when (failure.Error != BackupError.Unavailable && _reading is { } file)
             {
                 failures.Add(failure);
-                catalog = catalog.Without(archive.CanRead(file) ? [file] : [.. catalog.Backups.Concat(catalog.Changes).Where(one => !archive.CanRead(one))]);
+                catalog = catalog.Without(
+                    archive.CanRead(file)
+                        ? [file]
+                        : [.. catalog.Backups.Concat(catalog.Changes).Where(one => !archive.CanRead(one))]
+                );
             }
-            catch (BackupException failure) when (failure.Error != BackupError.Unavailable && failures is [var first, ..])
+            catch (BackupException failure)
+                when (failure.Error != BackupError.Unavailable && failures is [var first, ..])
             {
                 throw new BackupException(first.Error, $"{first.Message}. Without that file, {failure.Message}", first);
             }
         }
     }
 
-    private static string Range((long First, long Last) revisions) => revisions.First == revisions.Last
-        ? $"revision {revisions.First}" : $"revisions {revisions.First} to {revisions.Last}";
+    private static string Range((long First, long Last) revisions) =>
+        revisions.First == revisions.Last
+            ? $"revision {revisions.First}"
+            : $"revisions {revisions.First} to {revisions.Last}";
 
     private RestoredStore Attempt(BackupCatalog catalog)
     {
-        ReplayTarget target = point.Time is { } time ? TargetAt(time, catalog) : ReplayTarget.AtRevision(point.Revision);
+        ReplayTarget target = point.Time is { } time
+            ? TargetAt(time, catalog)
+            : ReplayTarget.AtRevision(point.Revision);
         IReadOnlyList<ArchiveFile> plan = catalog.Plan(point);
-        while (point.Time is not null && !target.MayStartFrom(plan[0].Revision, Read(plan[0], reader => reader.Metadata.ClusterTimeMs)))
+        while (
+            point.Time is not null
+            && !target.MayStartFrom(plan[0].Revision, Read(plan[0], reader => reader.Metadata.ClusterTimeMs))
+        )
         {
             catalog = catalog with { Backups = [.. catalog.Backups.Where(backup => backup != plan[0])] };
             plan = catalog.Plan(point);
@@ -79,8 +97,13 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             }
 
             // A file that repairs a gap may span many changes of users. The shorter files that it overlaps know more.
-            foreach (ArchiveFile file in catalog.Changes.Except(plan).Where(file => file.After <= store.Current.Revision && archive.CanRead(file)).Reverse()
-                .TakeWhile(file => !point.KeysOnly && file.Revision >= replay.TablesInDoubt?.First))
+            foreach (
+                ArchiveFile file in catalog
+                    .Changes.Except(plan)
+                    .Where(file => file.After <= store.Current.Revision && archive.CanRead(file))
+                    .Reverse()
+                    .TakeWhile(file => !point.KeysOnly && file.Revision >= replay.TablesInDoubt?.First)
+            )
             {
                 Read(file, reader =>
                 {
@@ -89,7 +112,14 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                 });
             }
 
-            CheckDoubts(replay, plan[0], linked.Select(name => ArchiveFile.Parse(catalog.Cluster, name, 0)).OfType<ArchiveFile>().Except(catalog.Changes));
+            CheckDoubts(
+                replay,
+                plan[0],
+                linked
+                    .Select(name => ArchiveFile.Parse(catalog.Cluster, name, 0))
+                    .OfType<ArchiveFile>()
+                    .Except(catalog.Changes)
+            );
             if (goesOn && point.Revision == long.MaxValue && plan[0].Time != point.Time)
             {
                 CheckEnd(catalog, plan);
@@ -106,10 +136,19 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
 
     private ReplayTarget TargetAt(DateTime time, BackupCatalog catalog)
     {
-        ArchiveFile? newest = catalog.Changes.Where(archive.CanRead).MaxBy(file => (file.Revision, file == catalog.Manifest?.Last, file.Time));
-        (ChangeArchiveReader, long)? list = newest is null ? null
-            : Read(newest, reader => (BackupArchive.OpenChanges(newest, reader, progress), reader.Metadata.ClusterTimeMs));
-        return ReplayTarget.AtTime(ArchiveFile.ToUnixMs(time), list, ArchiveFile.ToUnixMs(point.Now ?? DateTime.MaxValue));
+        ArchiveFile? newest = catalog
+            .Changes.Where(archive.CanRead)
+            .MaxBy(file => (file.Revision, file == catalog.Manifest?.Last, file.Time));
+        (ChangeArchiveReader, long)? list = newest is null
+            ? null
+            : Read(newest, reader =>
+                (BackupArchive.OpenChanges(newest, reader, progress), reader.Metadata.ClusterTimeMs)
+            );
+        return ReplayTarget.AtTime(
+            ArchiveFile.ToUnixMs(time),
+            list,
+            ArchiveFile.ToUnixMs(point.Now ?? DateTime.MaxValue)
+        );
     }
 
     /// <param name="absent">The files that others link to, but that the catalog lacks.</param>
@@ -117,20 +156,30 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
     {
         if (replay.KeysInDoubt is { } keys)
         {
-            Doubt($"at {ArchiveFile.Format(point.Time!.Value)}, the store was at one of the {Range(keys)}. Their times are in doubt: a leader's clock was "
-                + "wrong and has stepped, or they have no time. Choose one with --revision");
+            Doubt(
+                $"at {ArchiveFile.Format(point.Time!.Value)}, the store was at one of the {Range(keys)}. Their times are in doubt: a leader's clock was "
+                    + "wrong and has stepped, or they have no time. Choose one with --revision"
+            );
         }
 
         if (replay.TablesInDoubt is { } tables && !point.KeysOnly)
         {
-            Doubt($"users or settings may have changed at {Range(tables)}, and no file holds them as they were at the requested point"
-                + string.Concat(absent.Where(file => file.Revision >= tables.First && file.Revision <= tables.Last).Select(file => $". {file.Path} is missing"))
-                + ". Choose another point");
+            Doubt(
+                $"users or settings may have changed at {Range(tables)}, and no file holds them as they were at the requested point"
+                    + string.Concat(
+                        absent
+                            .Where(file => file.Revision >= tables.First && file.Revision <= tables.Last)
+                            .Select(file => $". {file.Path} is missing")
+                    )
+                    + ". Choose another point"
+            );
         }
 
         if (backup.Revision == point.Revision && !point.KeysOnly)
         {
-            _warnings.Add($"that revision is only in the backup of {ArchiveFile.Format(backup.Time)}, so users and settings are those of that time");
+            _warnings.Add(
+                $"that revision is only in the backup of {ArchiveFile.Format(backup.Time)}, so users and settings are those of that time"
+            );
         }
     }
 
@@ -140,28 +189,43 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         long reached = plan[^1].Revision;
         if (reached < catalog.LastRevision)
         {
-            _warnings.Add(point.AllowsInexact ? catalog.GapAfter(reached) : throw catalog.NotFound(catalog.GapAfter(reached)));
+            _warnings.Add(
+                point.AllowsInexact ? catalog.GapAfter(reached) : throw catalog.NotFound(catalog.GapAfter(reached))
+            );
             return;
         }
 
-        // The last file of changes has the newest users, unless a backup is newer. That happens after a gap, or when encryption is turned on or off.
-        ArchiveFile? last = catalog.Manifest?.Last ?? catalog.Changes.Concat(catalog.Missing).Where(file => file.After is not null).Max(ArchiveFile.ByName);
-        ArchiveFile? lost = last?.Revision == reached && !plan.Contains(last) && (archive.CanRead(last) || plan[0].Time < last.Time) ? last
-            : catalog.Missing.FirstOrDefault(file => file.After is null && file.Revision == reached && plan.All(used => used.Time < file.Time));
+        // The last file of changes has the newest users, unless a backup is newer. That happens after a gap, or when
+        // encryption is turned on or off.
+        ArchiveFile? last = catalog.Manifest?.Last
+            ?? catalog.Changes.Concat(catalog.Missing).Where(file => file.After is not null).Max(ArchiveFile.ByName);
+        ArchiveFile? lost =
+            last?.Revision == reached && !plan.Contains(last) && (archive.CanRead(last) || plan[0].Time < last.Time)
+                ? last
+                : catalog.Missing.FirstOrDefault(file =>
+                    file.After is null && file.Revision == reached && plan.All(used => used.Time < file.Time)
+                );
         if (lost is not null && !point.KeysOnly)
         {
-            Doubt($"the newest file, {lost.Path}, is missing or damaged. All keys can be restored, but users or settings may have changed since");
+            Doubt(
+                $"the newest file, {lost.Path}, is missing or damaged. All keys can be restored, but users or settings may have changed since"
+            );
         }
 
         if (catalog.Manifest is null)
         {
-            Doubt($"{catalog.Cluster}/manifest is missing or damaged, so nothing proves that revision {reached} is the newest");
+            Doubt(
+                $"{catalog.Cluster}/manifest is missing or damaged, so nothing proves that revision {reached} is the newest"
+            );
         }
 
-        _warnings.Add($"the archive ends at {ArchiveFile.Format(plan.Max(file => file.Time))}. If the cluster had later changes, they were not archived");
+        _warnings.Add(
+            $"the archive ends at {ArchiveFile.Format(plan.Max(file => file.Time))}. If the cluster had later changes, they were not archived"
+        );
     }
 
-    private void Doubt(string what) => _warnings.Add(point.AllowsInexact ? what : throw new BackupException(BackupError.InDoubt, what));
+    private void Doubt(string what) =>
+        _warnings.Add(point.AllowsInexact ? what : throw new BackupException(BackupError.InDoubt, what));
 
     private T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read)
     {

@@ -7,12 +7,18 @@ using Amazon.RuntimeDependencies;
 
 namespace RaftStore.Backup;
 
-/// <summary>What requests to S3 and to STS have in common: the <c>AWS_*</c> variables, the timeout, and the explanation of a failure.</summary>
+/// <summary>
+/// What requests to S3 and to STS have in common: the <c>AWS_*</c> variables, the timeout, and the explanation of a
+/// failure.
+/// </summary>
 /// <param name="environment">Returns the value of a variable, or null.</param>
 /// <param name="cancellation">Cancels all requests.</param>
 internal sealed class AwsConnection(Func<string, string?> environment, CancellationToken cancellation)
 {
-    /// <summary>The timeout of a request, including retries. To upload an 8 MiB part within this timeout, the link must carry about 300 KiB/s.</summary>
+    /// <summary>
+    /// The timeout of a request, including retries. To upload an 8 MiB part within this timeout, the link must carry
+    /// about 300 KiB/s.
+    /// </summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Null if the variable is not set, or is empty.</summary>
@@ -36,7 +42,10 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
         {
             throw new BackupException(
-                BackupError.Unavailable, $"AWS_CA_BUNDLE={path} must name a PEM file of CA certificates. {failure.Message.TrimEnd('.')}", failure);
+                BackupError.Unavailable,
+                $"AWS_CA_BUNDLE={path} must name a PEM file of CA certificates. {failure.Message.TrimEnd('.')}",
+                failure
+            );
         }
     }
 
@@ -80,33 +89,52 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
         }
         catch (Exception failure) when (failure is not BackupException && !cancellation.IsCancellationRequested)
         {
-            BackupError error = failure is AmazonServiceException { ErrorCode: "NoSuchKey" or "NoSuchVersion" or "NotFound" }
-                ? BackupError.NotFound : BackupError.Unavailable;
-            throw new BackupException(error, $"{subject}: {Explain(failure).ReplaceLineEndings(" ").TrimEnd('.', ' ')}", failure);
+            BackupError error = failure
+                is AmazonServiceException { ErrorCode: "NoSuchKey" or "NoSuchVersion" or "NotFound" }
+                ? BackupError.NotFound
+                : BackupError.Unavailable;
+            throw new BackupException(
+                error,
+                $"{subject}: {Explain(failure).ReplaceLineEndings(" ").TrimEnd('.', ' ')}",
+                failure
+            );
         }
     }
 
-    private string Explain(Exception failure) => failure switch
-    {
-        OperationCanceledException => string.Create(CultureInfo.InvariantCulture, $"no response within {Timeout.TotalSeconds} s"),
-        AmazonServiceException { StatusCode: > 0 } refusal => $"{refusal.StatusCode:D} {refusal.ErrorCode}: {refusal.Message}",
-        MissingRuntimeDependencyException =>
-            "an AWS profile cannot assume a role or use SSO here. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and "
-            + "AWS_WEB_IDENTITY_TOKEN_FILE",
-        AmazonClientException when failure.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
-            "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE",
-        HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => ExplainTls(failure.GetBaseException()),
-        { InnerException: { } cause } when !failure.Message.Contains(cause.Message) => $"{failure.Message} {Explain(cause)}",
-        _ => failure.Message,
-    };
+    private string Explain(Exception failure) =>
+        failure switch
+        {
+            OperationCanceledException => string.Create(
+                CultureInfo.InvariantCulture,
+                $"no response within {Timeout.TotalSeconds} s"
+            ),
+            AmazonServiceException { StatusCode: > 0 } refusal =>
+                $"{refusal.StatusCode:D} {refusal.ErrorCode}: {refusal.Message}",
+            MissingRuntimeDependencyException =>
+                "an AWS profile cannot assume a role or use SSO here. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and "
+                    + "AWS_WEB_IDENTITY_TOKEN_FILE",
+            AmazonClientException when failure.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
+                "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE",
+            HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => ExplainTls(
+                failure.GetBaseException()
+            ),
+            { InnerException: { } cause } when !failure.Message.Contains(cause.Message) =>
+                $"{failure.Message} {Explain(cause)}",
+            _ => failure.Message,
+        };
 
     // .NET names the faults of a certificate only in the message.
     private string ExplainTls(Exception cause)
     {
-        string bundle = Variable("AWS_CA_BUNDLE") is { } path ? $"Add that CA to {path} (AWS_CA_BUNDLE)" : "Set AWS_CA_BUNDLE to a PEM file with that CA";
-        return Names("UntrustedRoot") || Names("PartialChain") ? $"the server's certificate is from an unknown CA. {bundle}"
-            : Names("NotTimeValid") ? "the server's certificate has expired, or is not valid yet. Renew it, or correct this machine's clock"
-            : Names("NameMismatch") ? "the server's certificate is for another host name. Use one of its names in the endpoint's URL"
+        string bundle = Variable("AWS_CA_BUNDLE") is { } path
+            ? $"Add that CA to {path} (AWS_CA_BUNDLE)"
+            : "Set AWS_CA_BUNDLE to a PEM file with that CA";
+        return Names("UntrustedRoot") || Names("PartialChain")
+                ? $"the server's certificate is from an unknown CA. {bundle}"
+            : Names("NotTimeValid")
+                ? "the server's certificate has expired, or is not valid yet. Renew it, or correct this machine's clock"
+            : Names("NameMismatch")
+                ? "the server's certificate is for another host name. Use one of its names in the endpoint's URL"
             : Names("certificate") ? $"the server's certificate was refused. {cause.Message}"
             : $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}";
 

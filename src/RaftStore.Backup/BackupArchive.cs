@@ -5,10 +5,15 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Backup;
 
-/// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after the cluster id.</summary>
-/// <remarks>Full backups and change files both use the checksummed snapshot format, and can be encrypted. Every method blocks, and reports failures as
-/// <see cref="BackupException"/>. Each <c>progress</c> callback receives the number of bytes processed since its previous call, and may block. Not
-/// thread-safe.</remarks>
+/// <summary>
+/// The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after the
+/// cluster id.
+/// </summary>
+/// <remarks>
+/// Full backups and change files both use the checksummed snapshot format, and can be encrypted. Every method blocks,
+/// and reports failures as <see cref="BackupException"/>. Each <c>progress</c> callback receives the number of bytes
+/// processed since its previous call, and may block. Not thread-safe.
+/// </remarks>
 public sealed class BackupArchive : IDisposable
 {
     private const string S3Scheme = "s3://";
@@ -16,8 +21,10 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Sorts after all names.</summary>
     private const string LastName = "\uffff";
 
-    /// <summary>The maximum number of failed uploads that are remembered so that their partial files can be deleted. Any other partial files stay until
-    /// <see cref="DeletePruned"/> deletes them.</summary>
+    /// <summary>
+    /// The maximum number of failed uploads that are remembered so that their partial files can be deleted. Any other
+    /// partial files stay until <see cref="DeletePruned"/> deletes them.
+    /// </summary>
     private const int MaxFailedFiles = 1000;
 
     // Files whose write or check failed, and that may still exist.
@@ -25,7 +32,8 @@ public sealed class BackupArchive : IDisposable
     private readonly BackupTarget _target;
     private readonly BackupKeys? _keys;
 
-    // If true, the target also shows deleted files. The cluster may have given those up, or pruned them, but they can be restored.
+    // If true, the target also shows deleted files. The cluster may have given those up, or pruned them, but they can
+    // be restored.
     private readonly bool _showsDeleted;
 
     /// <summary>Validates the arguments and reads the key file. Does not access the backup directory or S3.</summary>
@@ -33,14 +41,29 @@ public sealed class BackupArchive : IDisposable
     /// <param name="s3Endpoint">The URL of an S3-compatible server; null for Amazon S3.</param>
     /// <param name="keyFile">The file with the encryption keys; null for no encryption.</param>
     /// <param name="cancellation">Cancels all requests to S3.</param>
-    /// <param name="versionAt">Reads a versioned bucket's objects as of this UTC time; see <see cref="S3Target"/>. Null for the current objects.</param>
-    public BackupArchive(string location, string? s3Endpoint, string? keyFile, CancellationToken cancellation, DateTime? versionAt = null)
+    /// <param name="versionAt">
+    /// Reads a versioned bucket's objects as of this UTC time; see <see cref="S3Target"/>. Null for the current
+    /// objects.
+    /// </param>
+    public BackupArchive(
+        string location,
+        string? s3Endpoint,
+        string? keyFile,
+        CancellationToken cancellation,
+        DateTime? versionAt = null
+    )
     {
         _keys = keyFile is null ? null : BackupKeys.Load(keyFile);
         Uri? endpoint = null;
-        if (s3Endpoint is not null && !(Uri.TryCreate(s3Endpoint, UriKind.Absolute, out endpoint) && endpoint.Scheme is "http" or "https"))
+        if (
+            s3Endpoint is not null
+            && !(Uri.TryCreate(s3Endpoint, UriKind.Absolute, out endpoint) && endpoint.Scheme is "http" or "https")
+        )
         {
-            throw new BackupException(BackupError.InvalidArgument, $"the S3 endpoint '{s3Endpoint}' is not a URL. Use https://HOST:PORT or http://HOST:PORT");
+            throw new BackupException(
+                BackupError.InvalidArgument,
+                $"the S3 endpoint '{s3Endpoint}' is not a URL. Use https://HOST:PORT or http://HOST:PORT"
+            );
         }
 
         if (location.Length > 0 && !location.Contains(":/") && endpoint is null)
@@ -48,18 +71,29 @@ public sealed class BackupArchive : IDisposable
             Location = Directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(location));
             _target = new DirectoryTarget(Directory, FileSystems.Default);
         }
-        else if (location.StartsWith(S3Scheme, StringComparison.Ordinal)
-            && location[S3Scheme.Length..].Split('/', StringSplitOptions.RemoveEmptyEntries) is [string bucket, .. string[] folders]
-            && bucket.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_'))
+        else if (
+            location.StartsWith(S3Scheme, StringComparison.Ordinal)
+            && location[S3Scheme.Length..].Split('/', StringSplitOptions.RemoveEmptyEntries)
+                is [string bucket, .. string[] folders]
+            && bucket.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_')
+        )
         {
             Location = S3Scheme + string.Join('/', [bucket, .. folders]);
-            _target = new S3Target(bucket, string.Concat(folders.Select(folder => folder + "/")), endpoint, cancellation, versionAt);
+            _target = new S3Target(
+                bucket,
+                string.Concat(folders.Select(folder => folder + "/")),
+                endpoint,
+                cancellation,
+                versionAt
+            );
             _showsDeleted = versionAt is not null;
         }
         else
         {
-            throw new BackupException(BackupError.InvalidArgument,
-                $"the target '{location}' must be s3://BUCKET/PREFIX{(endpoint is null ? " or a directory" : ", because an S3 endpoint is given")}");
+            throw new BackupException(
+                BackupError.InvalidArgument,
+                $"the target '{location}' must be s3://BUCKET/PREFIX{(endpoint is null ? " or a directory" : ", because an S3 endpoint is given")}"
+            );
         }
     }
 
@@ -81,160 +115,208 @@ public sealed class BackupArchive : IDisposable
 
     /// <summary>Parses a cluster id of sixteen hexadecimal digits; null if the text is something else.</summary>
     public static ClusterId? ParseCluster(string text) =>
-        ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) && new ClusterId(id).ToString() == text
-            ? new ClusterId(id) : null;
+        ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id)
+        && new ClusterId(id).ToString() == text
+            ? new ClusterId(id)
+            : null;
 
     /// <summary>The clusters that have a folder in the target.</summary>
     public IReadOnlyList<ClusterId> ListClusters() =>
-        Use(() => _target.ListFolders().Order(StringComparer.Ordinal).Select(ParseCluster).OfType<ClusterId>().ToList());
+        Use(() =>
+            _target.ListFolders().Order(StringComparer.Ordinal).Select(ParseCluster).OfType<ClusterId>().ToList()
+        );
 
     /// <summary>Finds all of a cluster's full backups and change files.</summary>
-    /// <remarks>A listing never proves that nothing more exists. So this method also looks for each file that the manifest names, and for the file before each
-    /// gap, which the file after the gap names.</remarks>
+    /// <remarks>
+    /// A listing never proves that nothing more exists. So this method also looks for each file that the manifest
+    /// names, and for the file before each gap, which the file after the gap names.
+    /// </remarks>
     public BackupCatalog List(ClusterId cluster) => List(cluster, known: null);
 
-    /// <summary>Like <see cref="List(ClusterId)"/>, but leaves out the changes from before the newest intact backup.</summary>
+    /// <summary>
+    /// Like <see cref="List(ClusterId)"/>, but leaves out the changes from before the newest intact backup.
+    /// </summary>
     /// <param name="known">What the caller knew earlier. The files that it names are looked for too.</param>
     public BackupCatalog ListNewest(BackupManifest known) => List(known.Cluster, known);
 
-    /// <summary>True if this archive has the key to decrypt the file, or if neither the archive nor the file uses encryption.</summary>
+    /// <summary>
+    /// True if this archive has the key to decrypt the file, or if neither the archive nor the file uses encryption.
+    /// </summary>
     public bool CanRead(ArchiveFile file) => KeyError(file) is null;
 
     /// <summary>Why <see cref="CanRead"/> is false, as the end of a sentence about the file; otherwise null.</summary>
-    /// <remarks>If the archive has an encryption key, it refuses unencrypted files, because anybody with write access to the target could forge them.</remarks>
-    public string? KeyError(ArchiveFile file) => (file.KeyId, _keys) switch
-    {
-        (null, not null) => "is not encrypted. If you trust it, leave out the key file",
-        (not null, null) => "is encrypted. Give the key file",
-        ({ } id, { } keys) when !keys.Has(id) => $"was encrypted with key {id}, which is not in the key file. The file's first key is {keys.Id}",
-        _ => null,
-    };
+    /// <remarks>
+    /// If the archive has an encryption key, it refuses unencrypted files, because anybody with write access to the
+    /// target could forge them.
+    /// </remarks>
+    public string? KeyError(ArchiveFile file) =>
+        (file.KeyId, _keys) switch
+        {
+            (null, not null) => "is not encrypted. If you trust it, leave out the key file",
+            (not null, null) => "is encrypted. Give the key file",
+            ({ } id, { } keys) when !keys.Has(id) =>
+                $"was encrypted with key {id}, which is not in the key file. The file's first key is {keys.Id}",
+            _ => null,
+        };
 
-    /// <summary>True if the cluster's manifest no longer keeps a file. A running node may prune files while a reader works through its listing.</summary>
+    /// <summary>
+    /// True if the cluster's manifest no longer keeps a file. A running node may prune files while a reader works
+    /// through its listing.
+    /// </summary>
     public bool IsPruned(ArchiveFile file) => ReadManifest(file.Cluster)?.Keeps(file) == false;
 
     /// <summary>The cluster's manifest; null if it is missing or damaged.</summary>
-    public BackupManifest? ReadManifest(ClusterId cluster) => Use(() =>
-    {
-        try
+    public BackupManifest? ReadManifest(ClusterId cluster) =>
+        Use(() =>
         {
-            using RetryingFile stored = new(_target, new BackupManifest(cluster).Path);
-            byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
-            return BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
-        }
-        catch (BackupException failure) when (failure.Error is BackupError.NotFound or BackupError.Unreadable)
-        {
-            return null;
-        }
-    });
+            try
+            {
+                using RetryingFile stored = new(_target, new BackupManifest(cluster).Path);
+                byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
+                return BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
+            }
+            catch (BackupException failure) when (failure.Error is BackupError.NotFound or BackupError.Unreadable)
+            {
+                return null;
+            }
+        });
 
     /// <summary>Replaces the cluster's manifest, and reads it back.</summary>
-    public void Publish(BackupManifest manifest) => Use(() =>
-    {
-        _target.Write(manifest.Path, sink => sink(manifest.Encode()));
+    public void Publish(BackupManifest manifest) =>
+        Use(() =>
+        {
+            _target.Write(manifest.Path, sink => sink(manifest.Encode()));
 
-        // Another node may have replaced it meanwhile, so any intact manifest will do.
-        return ReadManifest(manifest.Cluster) ?? throw new BackupException(BackupError.Unreadable, $"{manifest.Path} is damaged right after writing");
-    });
+            // Another node may have replaced it meanwhile, so any intact manifest will do.
+            return ReadManifest(manifest.Cluster)
+                ?? throw new BackupException(BackupError.Unreadable, $"{manifest.Path} is damaged right after writing");
+        });
 
-    /// <summary>Writes a file, reads it back and checks its checksums. A full backup that passes the check is marked as verified. A file that fails the check
-    /// is deleted. The file counts as archived only once a manifest names it (see <see cref="Publish"/>).</summary>
+    /// <summary>
+    /// Writes a file, reads it back and checks its checksums. A full backup that passes the check is marked as
+    /// verified. A file that fails the check is deleted. The file counts as archived only once a manifest names it (see
+    /// <see cref="Publish"/>).
+    /// </summary>
     /// <param name="file">The file to create; its key id must be <see cref="KeyId"/>.</param>
     /// <param name="metadata">The file's metadata: the id of the last log entry, and the cluster's members.</param>
     /// <param name="write">Writes the content: a snapshot of the store, or a list of changes.</param>
     /// <param name="progress">Reports progress while the written file is read back for verification.</param>
-    public void Write(ArchiveFile file, SnapshotMetadata metadata, Action<IBufferWriter<byte>> write, Action<int> progress) => Use(() =>
-    {
-        try
+    public void Write(
+        ArchiveFile file,
+        SnapshotMetadata metadata,
+        Action<IBufferWriter<byte>> write,
+        Action<int> progress
+    ) =>
+        Use(() =>
         {
-            _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
+            try
+            {
+                _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
 
-            // Checking the file's SHA-256 is enough to prove that it was stored correctly. Parsing the file as well would load a second copy of all leases into
-            // memory.
-            Read(file, reader =>
+                // Checking the file's SHA-256 is enough to prove that it was stored correctly. Parsing the file as well
+                // would load a second copy of all leases into memory.
+                Read(file, reader =>
+                {
+                    ReadToEnd(reader, progress);
+                    return reader.Metadata.LastIncluded == metadata.LastIncluded
+                        ? 0
+                        : throw new FormatException("It is not the file that was written.");
+                });
+            }
+            catch (BackupException failure)
             {
-                ReadToEnd(reader, progress);
-                return reader.Metadata.LastIncluded == metadata.LastIncluded ? 0 : throw new FormatException("It is not the file that was written.");
-            });
-        }
-        catch (BackupException failure)
-        {
-            // Some S3 servers keep the beginning of a failed upload. Delete the partial file now. If the upload timed out, delete the partial file later,
-            // during the next listing.
-            _failed.Add(file);
-            if (failure.InnerException is not OperationCanceledException)
-            {
-                DeleteFailed();
+                // Some S3 servers keep the beginning of a failed upload. Delete the partial file now. If the upload
+                // timed out, delete the partial file later, during the next listing.
+                _failed.Add(file);
+                if (failure.InnerException is not OperationCanceledException)
+                {
+                    DeleteFailed();
+                }
+
+                throw;
             }
 
-            throw;
-        }
+            if (file.After is null)
+            {
+                _target.Write(file.Path + ArchiveFile.VerifiedSuffix, _ => { });
+            }
 
-        if (file.After is null)
-        {
-            _target.Write(file.Path + ArchiveFile.VerifiedSuffix, _ => { });
-        }
+            return 0;
 
-        return 0;
+            void Encode(SnapshotSink sink)
+            {
+                using SnapshotEncoder encoder = new(file.Cluster, metadata, sink);
+                write(encoder);
+                encoder.Complete();
+            }
+        });
 
-        void Encode(SnapshotSink sink)
-        {
-            using SnapshotEncoder encoder = new(file.Cluster, metadata, sink);
-            write(encoder);
-            encoder.Complete();
-        }
-    });
-
-    /// <summary>Deletes the backups and the changes that a manifest no longer keeps. Ignores files not named like archive files.</summary>
-    /// <param name="before">The manifest before <see cref="BackupManifest.Pruned"/>. No other verified backup is deleted.</param>
+    /// <summary>
+    /// Deletes the backups and the changes that a manifest no longer keeps. Ignores files not named like archive files.
+    /// </summary>
+    /// <param name="before">
+    /// The manifest before <see cref="BackupManifest.Pruned"/>. No other verified backup is deleted.
+    /// </param>
     /// <param name="pruned">The result of that method, which must have been published.</param>
     /// <param name="afterEach">Called after each deletion.</param>
-    public void DeletePruned(BackupManifest before, BackupManifest pruned, Action afterEach) => Use(() =>
-    {
-        // A newer backup that is not verified may be one that another node is writing.
-        ArchiveFile? oldest = pruned.Backups.FirstOrDefault(backup => backup.Revision >= pruned.FirstRevision);
-        IEnumerable<ArchiveFile> backups = ListBackups(pruned.Cluster)
-            .Where(backup => before.Repaired.Contains(backup) ? !pruned.Repaired.Contains(backup)
-                : !backup.IsVerified && ArchiveFile.ByName.Compare(backup, oldest) < 0)
-            .Union(before.Backups);
+    public void DeletePruned(BackupManifest before, BackupManifest pruned, Action afterEach) =>
+        Use(() =>
+        {
+            // A newer backup that is not verified may be one that another node is writing.
+            ArchiveFile? oldest = pruned.Backups.FirstOrDefault(backup => backup.Revision >= pruned.FirstRevision);
+            IEnumerable<ArchiveFile> backups = ListBackups(pruned.Cluster)
+                .Where(backup =>
+                    before.Repaired.Contains(backup)
+                        ? !pruned.Repaired.Contains(backup)
+                        : !backup.IsVerified && ArchiveFile.ByName.Compare(backup, oldest) < 0
+                )
+                .Union(before.Backups);
 
-        // There may be millions of change files, so stream the listing. Start after the files that were deleted earlier, because some servers count them
-        // against a page. Then look for any that an interrupted run has left.
-        IEnumerable<ArchiveFile> changes =
-            Changes(pruned.Cluster, before.FirstRevision, pruned.FirstRevision).Concat(Changes(pruned.Cluster, 0, before.FirstRevision));
-        foreach (ArchiveFile file in backups.Concat(changes).Where(file => !pruned.Keeps(file)))
+            // There may be millions of change files, so stream the listing. Start after the files that were deleted
+            // earlier, because some servers count them against a page. Then look for any that an interrupted run has
+            // left.
+            IEnumerable<ArchiveFile> changes = Changes(pruned.Cluster, before.FirstRevision, pruned.FirstRevision)
+                .Concat(Changes(pruned.Cluster, 0, before.FirstRevision));
+            foreach (ArchiveFile file in backups.Concat(changes).Where(file => !pruned.Keeps(file)))
+            {
+                if (file.After is null)
+                {
+                    _target.Delete(file.Path + ArchiveFile.VerifiedSuffix);
+                }
+
+                _target.Delete(file.Path);
+                afterEach();
+            }
+
+            return 0;
+        });
+
+    /// <summary>
+    /// Reads a whole file. Verifies the file's checksums, its format and, in a full backup, the state hash.
+    /// </summary>
+    public void Verify(ArchiveFile file, Action<int> progress) => Read(file, reader =>
         {
             if (file.After is null)
             {
-                _target.Delete(file.Path + ArchiveFile.VerifiedSuffix);
+                CheckName(file, after: null, BackupFile.Check(reader, file.Path, progress).Facts.Revision);
+            }
+            else
+            {
+                OpenChanges(file, reader, progress).ReadToEnd();
             }
 
-            _target.Delete(file.Path);
-            afterEach();
-        }
+            return 0;
+        });
 
-        return 0;
-    });
-
-    /// <summary>Reads a whole file. Verifies the file's checksums, its format and, in a full backup, the state hash.</summary>
-    public void Verify(ArchiveFile file, Action<int> progress) => Read(file, reader =>
-    {
-        if (file.After is null)
-        {
-            CheckName(file, after: null, BackupFile.Check(reader, file.Path, progress).Facts.Revision);
-        }
-        else
-        {
-            OpenChanges(file, reader, progress).ReadToEnd();
-        }
-
-        return 0;
-    });
-
-    /// <summary>Builds the exact state of a restore point in memory, from the files of <see cref="BackupCatalog.Plan"/>. Does without an unreadable file if
-    /// other files lead to the same state.</summary>
-    /// <exception cref="BackupException">The state cannot be restored, or is in doubt. The message names the files or the revisions.</exception>
-    public RestoredStore Restore(BackupCatalog catalog, RestorePoint point, Action<int> progress) => new ArchiveRestore(this, point, progress).Run(catalog);
+    /// <summary>
+    /// Builds the exact state of a restore point in memory, from the files of <see cref="BackupCatalog.Plan"/>. Does
+    /// without an unreadable file if other files lead to the same state.
+    /// </summary>
+    /// <exception cref="BackupException">
+    /// The state cannot be restored, or is in doubt. The message names the files or the revisions.
+    /// </exception>
+    public RestoredStore Restore(BackupCatalog catalog, RestorePoint point, Action<int> progress) =>
+        new ArchiveRestore(this, point, progress).Run(catalog);
 
     /// <inheritdoc/>
     public void Dispose() => _target.Dispose();
@@ -259,21 +341,27 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    /// <summary>The change files that end at or after one revision and before another, in no particular order.</summary>
-    internal List<ArchiveFile> ListChanges(ClusterId cluster, long from, long to) => Use(() => Changes(cluster, from, to).ToList());
+    /// <summary>
+    /// The change files that end at or after one revision and before another, in no particular order.
+    /// </summary>
+    internal List<ArchiveFile> ListChanges(ClusterId cluster, long from, long to) =>
+        Use(() => Changes(cluster, from, to).ToList());
 
-    /// <summary>Reads a whole file and checks its checksums. Unlike <see cref="Verify"/>, does not load a backup's leases into memory.</summary>
+    /// <summary>
+    /// Reads a whole file and checks its checksums. Unlike <see cref="Verify"/>, does not load a backup's leases into
+    /// memory.
+    /// </summary>
     /// <returns>The file that a file of changes links to, or null.</returns>
     internal ArchiveFile? Check(ArchiveFile file, Action<int> progress) => Read(file, reader =>
-    {
-        string? previous = file.After is null ? null : OpenChanges(file, reader, progress).Previous;
-        ReadToEnd(reader, progress);
-        return ArchiveFile.Parse(file.Cluster, previous ?? "", 0);
-    });
+        {
+            string? previous = file.After is null ? null : OpenChanges(file, reader, progress).Previous;
+            ReadToEnd(reader, progress);
+            return ArchiveFile.Parse(file.Cluster, previous ?? "", 0);
+        });
 
     private static void ReadToEnd(SnapshotFileReader reader, Action<int> progress)
     {
-        for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
+        for (int bytes; (bytes = reader.ReadBlock().Length) > 0; )
         {
             progress(bytes);
         }
@@ -295,14 +383,15 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            // Keep a change file if it is intact, even though its write reported a failure. Deleting an intact file could leave a gap, because another node may
-            // already have archived later changes.
+            // Keep a change file if it is intact, even though its write reported a failure. Deleting an intact file
+            // could leave a gap, because another node may already have archived later changes.
             _failed.FindAll(file => file.After is null || !IsIntact(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }
         catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
         {
-            // Ignore this error, because the caller reports the original write error. The next listing tries again to delete the partial files.
+            // Ignore this error, because the caller reports the original write error. The next listing tries again to
+            // delete the partial files.
             _failed.RemoveRange(0, Math.Max(0, _failed.Count - MaxFailedFiles));
         }
     }
@@ -320,47 +409,59 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    private BackupCatalog List(ClusterId cluster, BackupManifest? known) => Use(() =>
-    {
-        DeleteFailed();
-        BackupManifest? found = ReadManifest(cluster);
-        BackupManifest named = known is null ? found ?? new(cluster) : found?.Merge(known) ?? known;
-        HashSet<ArchiveFile> missing = [];
-        IEnumerable<ArchiveFile> listed = ListBackups(cluster).Select(file => file with { IsVerified = file.IsVerified || named.Keeps(file) });
-        SortedSet<ArchiveFile> backups = new(listed, ArchiveFile.ByName);
-        foreach (ArchiveFile backup in named.Backups)
+    private BackupCatalog List(ClusterId cluster, BackupManifest? known) =>
+        Use(() =>
         {
-            Find(backup with { IsVerified = true }, backups, missing);
-        }
+            DeleteFailed();
+            BackupManifest? found = ReadManifest(cluster);
+            BackupManifest named = known is null ? found ?? new(cluster) : found?.Merge(known) ?? known;
+            HashSet<ArchiveFile> missing = [];
+            IEnumerable<ArchiveFile> listed = ListBackups(cluster)
+                .Select(file => file with { IsVerified = file.IsVerified || named.Keeps(file) });
+            SortedSet<ArchiveFile> backups = new(listed, ArchiveFile.ByName);
+            foreach (ArchiveFile backup in named.Backups)
+            {
+                Find(backup with { IsVerified = true }, backups, missing);
+            }
 
-        long from = _showsDeleted ? 0 : known is null ? named.FirstRevision
-            : backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup))?.Revision ?? named.FirstRevision;
-        SortedSet<ArchiveFile> changes = new(Changes(cluster, from, long.MaxValue).Except(_failed), ArchiveFile.ByName);
-        if (named.Last?.Revision >= from)
-        {
-            Find(named.Last, changes, missing);
-        }
+            long from =
+                _showsDeleted ? 0
+                : known is null ? named.FirstRevision
+                : backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup))?.Revision
+                    ?? named.FirstRevision;
+            SortedSet<ArchiveFile> changes = new(
+                Changes(cluster, from, long.MaxValue).Except(_failed),
+                ArchiveFile.ByName
+            );
+            if (named.Last?.Revision >= from)
+            {
+                Find(named.Last, changes, missing);
+            }
 
-        FollowLinks(changes, missing, Math.Max(from, backups.Min?.Revision ?? 0));
+            FollowLinks(changes, missing, Math.Max(from, backups.Min?.Revision ?? 0));
 
-        // A running node may have pruned files since the manifest was read.
-        BackupManifest newest = missing.Count == 0 ? named : ReadManifest(cluster)?.Merge(named) ?? named;
-        return new BackupCatalog(cluster, [.. backups], [.. changes])
-        {
-            Manifest = _showsDeleted ? found?.WithFound([.. backups, .. changes]) : found,
-            Missing = [.. missing.Where(newest.Keeps).Order(ArchiveFile.ByName)],
-        };
-    });
+            // A running node may have pruned files since the manifest was read.
+            BackupManifest newest = missing.Count == 0 ? named : ReadManifest(cluster)?.Merge(named) ?? named;
+            return new BackupCatalog(cluster, [.. backups], [.. changes])
+            {
+                Manifest = _showsDeleted ? found?.WithFound([.. backups, .. changes]) : found,
+                Missing = [.. missing.Where(newest.Keeps).Order(ArchiveFile.ByName)],
+            };
+        });
 
     /// <summary>Adds the files that the listing left out, from the newest back to a revision.</summary>
     private void FollowLinks(SortedSet<ArchiveFile> changes, HashSet<ArchiveFile> missing, long from)
     {
         HashSet<long> ends = [.. changes.Where(file => file.After < file.Revision).Select(file => file.Revision)];
-        for (Stack<ArchiveFile> pending = new(changes); pending.TryPop(out ArchiveFile? file);)
+        for (Stack<ArchiveFile> pending = new(changes); pending.TryPop(out ArchiveFile? file); )
         {
-            if (file.After > from && !ends.Contains(file.After.Value)
-                && ArchiveFile.Parse(file.Cluster, LinkOf(file) ?? "", 0) is { After: not null } previous && previous.Revision >= from
-                && Find(previous, changes, missing))
+            if (
+                file.After > from
+                && !ends.Contains(file.After.Value)
+                && ArchiveFile.Parse(file.Cluster, LinkOf(file) ?? "", 0) is { After: not null } previous
+                && previous.Revision >= from
+                && Find(previous, changes, missing)
+            )
             {
                 pending.Push(previous);
             }
@@ -380,7 +481,9 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    /// <summary>Asks the target for a file by its name, unless it is in one of the sets. Then adds it to one of them.</summary>
+    /// <summary>
+    /// Asks the target for a file by its name, unless it is in one of the sets. Then adds it to one of them.
+    /// </summary>
     /// <returns>True if the file was added to <paramref name="existing"/>.</returns>
     private bool Find(ArchiveFile file, SortedSet<ArchiveFile> existing, HashSet<ArchiveFile> missing)
     {
@@ -402,36 +505,68 @@ public sealed class BackupArchive : IDisposable
     }
 
     /// <inheritdoc cref="ListChanges"/>
-    private IEnumerable<ArchiveFile> Changes(ClusterId cluster, long from, long to) => from >= to ? [] : _target
-        .List(ArchiveFile.FolderOf(cluster, isFull: false), ArchiveFile.FirstNameOf(from), to == long.MaxValue ? LastName : ArchiveFile.FirstNameOf(to))
-        .Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes)).OfType<ArchiveFile>().Where(file => file.After is not null);
+    private IEnumerable<ArchiveFile> Changes(ClusterId cluster, long from, long to) =>
+        from >= to
+            ? []
+            : _target
+                .List(
+                    ArchiveFile.FolderOf(cluster, isFull: false),
+                    ArchiveFile.FirstNameOf(from),
+                    to == long.MaxValue ? LastName : ArchiveFile.FirstNameOf(to)
+                )
+                .Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes))
+                .OfType<ArchiveFile>()
+                .Where(file => file.After is not null);
 
     /// <summary>The full backups that the target lists, in no particular order.</summary>
     private List<ArchiveFile> ListBackups(ClusterId cluster)
     {
-        (string Name, long Bytes)[] found = [.. _target.List(ArchiveFile.FolderOf(cluster, isFull: true), after: "", LastName)];
+        (string Name, long Bytes)[] found =
+        [
+            .. _target.List(ArchiveFile.FolderOf(cluster, isFull: true), after: "", LastName),
+        ];
         HashSet<string> names = [.. found.Select(file => file.Name)];
-        return [.. found.Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes)).OfType<ArchiveFile>().Where(file => file.After is null)
-            .Except(_failed).Select(file => file with { IsVerified = names.Contains(file.Name + ArchiveFile.VerifiedSuffix) })];
+        return
+        [
+            .. found
+                .Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes))
+                .OfType<ArchiveFile>()
+                .Where(file => file.After is null)
+                .Except(_failed)
+                .Select(file => file with { IsVerified = names.Contains(file.Name + ArchiveFile.VerifiedSuffix) }),
+        ];
     }
 
-    internal T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read) => Use(() =>
-    {
-        try
+    internal T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read) =>
+        Use(() =>
         {
-            using IReadableFile stored = KeyError(file) is not { } keyError
-                ? new RetryingFile(_target, file.Path) : throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
-            using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(_keys?.Decrypt(stored, file.Path, file.KeyId!) ?? stored, file.Path);
-            return reader.Cluster == file.Cluster ? read(reader) : throw new FormatException($"It belongs to cluster {reader.Cluster}.");
-        }
-        catch (BackupException missing) when (missing.Error == BackupError.NotFound)
-        {
-            throw new BackupException(BackupError.NotFound, $"{file.Path} is no longer in the target. If a running node has pruned it, try again", missing);
-        }
-        catch (Exception damage) when (damage is FormatException or DataDirectoryException)
-        {
-            string finding = damage is DataDirectoryException found ? found.Diagnosis : $"{file.Path} cannot be used. {damage.Message}";
-            throw new BackupException(BackupError.Unreadable, finding.TrimEnd('.'), damage);
-        }
-    });
+            try
+            {
+                using IReadableFile stored = KeyError(file) is not { } keyError
+                    ? new RetryingFile(_target, file.Path)
+                    : throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
+                using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(
+                    _keys?.Decrypt(stored, file.Path, file.KeyId!) ?? stored,
+                    file.Path
+                );
+                return reader.Cluster == file.Cluster
+                    ? read(reader)
+                    : throw new FormatException($"It belongs to cluster {reader.Cluster}.");
+            }
+            catch (BackupException missing) when (missing.Error == BackupError.NotFound)
+            {
+                throw new BackupException(
+                    BackupError.NotFound,
+                    $"{file.Path} is no longer in the target. If a running node has pruned it, try again",
+                    missing
+                );
+            }
+            catch (Exception damage) when (damage is FormatException or DataDirectoryException)
+            {
+                string finding = damage is DataDirectoryException found
+                    ? found.Diagnosis
+                    : $"{file.Path} cannot be used. {damage.Message}";
+                throw new BackupException(BackupError.Unreadable, finding.TrimEnd('.'), damage);
+            }
+        });
 }

@@ -19,8 +19,12 @@ public enum BackupError
     Unavailable,
 }
 
-/// <summary>A backup cannot be written, read or restored. The exception's message is written for operators, and does not end with a period.</summary>
-public sealed class BackupException(BackupError error, string message, Exception? inner = null) : Exception(message, inner)
+/// <summary>
+/// A backup cannot be written, read or restored. The exception's message is written for operators, and does not end
+/// with a period.
+/// </summary>
+public sealed class BackupException(BackupError error, string message, Exception? inner = null)
+    : Exception(message, inner)
 {
     /// <summary>The kind of failure.</summary>
     public BackupError Error => error;

@@ -5,11 +5,14 @@ using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Backup;
 
-/// <summary>Encrypts and authenticates files with the keys of a key file. The first key encrypts; any key decrypts.</summary>
+/// <summary>
+/// Encrypts and authenticates files with the keys of a key file. The first key encrypts; any key decrypts.
+/// </summary>
 /// <remarks>
-/// This is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015) over AES-256-GCM. Each file has its own key, derived with HKDF-SHA256 from
-/// the secret, a random salt and the file's path. A renamed file cannot be decrypted, because the path is part of the key derivation. Each nonce holds the
-/// chunk's number and a flag for the last chunk, so a reader detects chunks that were reordered, removed or appended.
+/// This is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015) over AES-256-GCM. Each file has its
+/// own key, derived with HKDF-SHA256 from the secret, a random salt and the file's path. A renamed file cannot be
+/// decrypted, because the path is part of the key derivation. Each nonce holds the chunk's number and a flag for the
+/// last chunk, so a reader detects chunks that were reordered, removed or appended.
 /// <code>
 /// file   8 bytes "RSBKENC1" | 32 bytes of salt | one or more chunks
 /// chunk  65,536 bytes of ciphertext, or fewer in the last chunk | 16 bytes of tag
@@ -18,7 +21,11 @@ namespace RaftStore.Backup;
 /// </remarks>
 public sealed class BackupKeys
 {
-    private const int KeyBytes = 32, SaltBytes = 32, HeaderBytes = 8 + SaltBytes, ChunkBytes = 64 << 10, TagBytes = 16;
+    private const int KeyBytes = 32,
+        SaltBytes = 32,
+        HeaderBytes = 8 + SaltBytes,
+        ChunkBytes = 64 << 10,
+        TagBytes = 16;
 
     // The first secret encrypts.
     private readonly Secret[] _secrets;
@@ -44,7 +51,10 @@ public sealed class BackupKeys
         }
     }
 
-    /// <summary>Encrypts the output of the <paramref name="write"/> callback, and passes the ciphertext to <paramref name="sink"/>.</summary>
+    /// <summary>
+    /// Encrypts the output of the <paramref name="write"/> callback, and passes the ciphertext to
+    /// <paramref name="sink"/>.
+    /// </summary>
     /// <param name="path">The file's path below the target.</param>
     public void Encrypt(string path, SnapshotSink sink, Action<SnapshotSink> write)
     {
@@ -57,7 +67,8 @@ public sealed class BackupKeys
         {
             while (!bytes.IsEmpty)
             {
-                // Encrypt a full chunk only once more bytes arrive, because its nonce must say whether it is the last chunk.
+                // Encrypt a full chunk only once more bytes arrive, because its nonce must say whether it is the last
+                // chunk.
                 if (count == ChunkBytes)
                 {
                     Seal(isLast: false);
@@ -73,7 +84,12 @@ public sealed class BackupKeys
 
         void Seal(bool isLast)
         {
-            cipher.Encrypt(NonceOf(number++, isLast), chunk.AsSpan(0, count), chunk.AsSpan(0, count), chunk.AsSpan(count, TagBytes));
+            cipher.Encrypt(
+                NonceOf(number++, isLast),
+                chunk.AsSpan(0, count),
+                chunk.AsSpan(0, count),
+                chunk.AsSpan(count, TagBytes)
+            );
             sink(chunk.AsSpan(0, count + TagBytes));
             count = 0;
         }
@@ -82,7 +98,10 @@ public sealed class BackupKeys
     /// <summary>True if the key file has the key with that id.</summary>
     public bool Has(string id) => Array.Exists(_secrets, secret => secret.Id == id);
 
-    /// <summary>Opens an encrypted file. Reads from the returned file throw <see cref="FormatException"/> if the bytes fail authentication.</summary>
+    /// <summary>
+    /// Opens an encrypted file. Reads from the returned file throw <see cref="FormatException"/> if the bytes fail
+    /// authentication.
+    /// </summary>
     /// <param name="file">The encrypted file. The caller keeps ownership of the file.</param>
     /// <param name="id">The id of a key in the key file (see <see cref="Has"/>).</param>
     /// <exception cref="FormatException">The header or the last chunk is damaged.</exception>
@@ -96,10 +115,26 @@ public sealed class BackupKeys
     }
 
     private static string IdOf(byte[] secret) =>
-        Convert.ToHexStringLower(HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, outputLength: 4, info: "raftstore backup key id"u8.ToArray()));
+        Convert.ToHexStringLower(
+            HKDF.DeriveKey(
+                HashAlgorithmName.SHA256,
+                secret,
+                outputLength: 4,
+                info: "raftstore backup key id"u8.ToArray()
+            )
+        );
 
     private static AesGcm CipherOf(byte[] secret, byte[] salt, string path) =>
-        new(HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, KeyBytes, salt, Encoding.UTF8.GetBytes("raftstore backup file " + path)), TagBytes);
+        new(
+            HKDF.DeriveKey(
+                HashAlgorithmName.SHA256,
+                secret,
+                KeyBytes,
+                salt,
+                Encoding.UTF8.GetBytes("raftstore backup file " + path)
+            ),
+            TagBytes
+        );
 
     private static byte[] NonceOf(long number, bool isLast)
     {
@@ -130,7 +165,8 @@ public sealed class BackupKeys
 
         public override void Dispose() => _cipher.Dispose();
 
-        protected override ReadOnlySpan<byte> Fetch(long offset) => Load(offset / ChunkBytes)[(int)(offset % ChunkBytes)..];
+        protected override ReadOnlySpan<byte> Fetch(long offset) =>
+            Load(offset / ChunkBytes)[(int)(offset % ChunkBytes)..];
 
         private ReadOnlySpan<byte> Load(long number)
         {
@@ -139,8 +175,12 @@ public sealed class BackupKeys
                 _loaded = (-1, 0);
                 long offset = HeaderBytes + (number * _chunk.Length);
                 int count = _file.Read(offset, _chunk) - TagBytes;
-                _loaded = count >= 0 && TryDecrypt(number, count) ? (number, count) : throw new FormatException(
-                    $"The chunk at offset {offset} is not authentic: the file was changed, truncated or renamed.");
+                _loaded =
+                    count >= 0 && TryDecrypt(number, count)
+                        ? (number, count)
+                        : throw new FormatException(
+                            $"The chunk at offset {offset} is not authentic: the file was changed, truncated or renamed."
+                        );
             }
 
             return _chunk.AsSpan(0, _loaded.Count);
@@ -150,7 +190,12 @@ public sealed class BackupKeys
         {
             try
             {
-                _cipher.Decrypt(NonceOf(number, number == _lastNumber), _chunk.AsSpan(0, count), _chunk.AsSpan(count, TagBytes), _chunk.AsSpan(0, count));
+                _cipher.Decrypt(
+                    NonceOf(number, number == _lastNumber),
+                    _chunk.AsSpan(0, count),
+                    _chunk.AsSpan(count, TagBytes),
+                    _chunk.AsSpan(0, count)
+                );
                 return true;
             }
             catch (AuthenticationTagMismatchException)

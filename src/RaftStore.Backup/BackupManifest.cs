@@ -5,7 +5,10 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Backup;
 
-/// <summary>What a cluster has reported as restorable. It is read by name, so it shows the files that a listing leaves out and those that are gone.</summary>
+/// <summary>
+/// What a cluster has reported as restorable. It is read by name, so it shows the files that a listing leaves out and
+/// those that are gone.
+/// </summary>
 /// <remarks>The file <c>CLUSTER/manifest</c> is text, and is replaced after each backup and each file of changes:
 /// <code>
 /// raftstore-manifest 1
@@ -26,9 +29,13 @@ public sealed record BackupManifest(ClusterId Cluster)
 
     private const string FirstLine = "raftstore-manifest 1";
 
-    private static readonly ImmutableSortedSet<ArchiveFile> None = ImmutableSortedSet.Create<ArchiveFile>(ArchiveFile.ByName);
+    private static readonly ImmutableSortedSet<ArchiveFile> None = ImmutableSortedSet.Create<ArchiveFile>(
+        ArchiveFile.ByName
+    );
 
-    /// <summary>The names of the cluster's members, separated by commas. They help people to tell clusters apart.</summary>
+    /// <summary>
+    /// The names of the cluster's members, separated by commas. They help people to tell clusters apart.
+    /// </summary>
     public string Members { get; init; } = "";
 
     /// <summary>Files of changes that end before this revision have been pruned.</summary>
@@ -40,13 +47,22 @@ public sealed record BackupManifest(ClusterId Cluster)
     /// <summary>The newest file of changes, or null. Each such file names the one before it.</summary>
     public ArchiveFile? Last { get; init; }
 
-    /// <summary>The log index up to which <see cref="Last"/> has the users and settings, whose changes create no revision; 0 without that file.</summary>
-    public long LastIndex { get => Last is null ? 0 : field; init; }
+    /// <summary>
+    /// The log index up to which <see cref="Last"/> has the users and settings, whose changes create no revision; 0
+    /// without that file.
+    /// </summary>
+    public long LastIndex
+    {
+        get => Last is null ? 0 : field;
+        init;
+    }
 
     /// <summary>The files that were found missing or damaged, and that the cluster has not made up for yet.</summary>
     public ImmutableSortedSet<ArchiveFile> Lost { get; init; } = None;
 
-    /// <summary>Lost files after which the cluster has archived the same changes again, or has taken a new backup.</summary>
+    /// <summary>
+    /// Lost files after which the cluster has archived the same changes again, or has taken a new backup.
+    /// </summary>
     public ImmutableSortedSet<ArchiveFile> Repaired { get; init; } = None;
 
     /// <summary>The newest revision in any file that the manifest names; 0 if it names none.</summary>
@@ -68,39 +84,70 @@ public sealed record BackupManifest(ClusterId Cluster)
             return this with { Backups = Backups.Add(file) };
         }
 
-        return Last?.Revision > file.Revision || LastIndex > index ? this : this with { Last = file, LastIndex = index };
+        return Last?.Revision > file.Revision || LastIndex > index
+            ? this
+            : this with
+            {
+                Last = file,
+                LastIndex = index,
+            };
     }
 
     /// <summary>Takes back a file that was lost, and can be read again.</summary>
-    public BackupManifest WithRecovered(ArchiveFile file) => (file.After is null ? With(file) : this) with { Repaired = Repaired.Remove(file) };
+    public BackupManifest WithRecovered(ArchiveFile file) =>
+        (file.After is null ? With(file) : this) with
+        {
+            Repaired = Repaired.Remove(file),
+        };
 
-    /// <summary>Adds the verified backups of a listing, such as one whose node crashed before it wrote the manifest. Lost backups stay lost.</summary>
+    /// <summary>
+    /// Adds the verified backups of a listing, such as one whose node crashed before it wrote the manifest. Lost
+    /// backups stay lost.
+    /// </summary>
     public BackupManifest WithListed(IEnumerable<ArchiveFile> backups) =>
-        this with { Backups = Backups.Union(backups.Where(backup => backup.IsVerified && !Repaired.Contains(backup))) };
+        this with
+        {
+            Backups = Backups.Union(backups.Where(backup => backup.IsVerified && !Repaired.Contains(backup))),
+        };
 
-    /// <summary>Takes back files that exist after all, such as behind delete markers, whether they were lost or pruned.</summary>
+    /// <summary>
+    /// Takes back files that exist after all, such as behind delete markers, whether they were lost or pruned.
+    /// </summary>
     public BackupManifest WithFound(IReadOnlyCollection<ArchiveFile> files) =>
         (this with { Lost = Lost.Except(files), Repaired = Repaired.Except(files) }).WithListed(files);
 
     /// <summary>Adds files that are missing or damaged, unless they are pruned or repaired.</summary>
     public BackupManifest WithLost(IEnumerable<ArchiveFile> files) =>
-        this with { Lost = Lost.Union(files.Where(file => Keeps(file) && !Repaired.Contains(file))) };
+        this with
+        {
+            Lost = Lost.Union(files.Where(file => Keeps(file) && !Repaired.Contains(file))),
+        };
 
     /// <summary>Moves files from <see cref="Lost"/> to <see cref="Repaired"/>.</summary>
-    public BackupManifest WithRepaired(IReadOnlyCollection<ArchiveFile> files) => this with
-    {
-        Backups = Backups.Except(files),
-        Last = Last is null || files.Contains(Last) ? null : Last,
-        Lost = Lost.Except(files),
-        Repaired = Repaired.Union(files),
-    };
+    public BackupManifest WithRepaired(IReadOnlyCollection<ArchiveFile> files) =>
+        this with
+        {
+            Backups = Backups.Except(files),
+            Last = Last is null || files.Contains(Last) ? null : Last,
+            Lost = Lost.Except(files),
+            Repaired = Repaired.Union(files),
+        };
 
-    /// <summary>Adds what a node knew earlier. The manifest has no lock, so a slow node may overwrite it with an older one.</summary>
+    /// <summary>
+    /// Adds what a node knew earlier. The manifest has no lock, so a slow node may overwrite it with an older one.
+    /// </summary>
     public BackupManifest Merge(BackupManifest earlier)
     {
-        IEnumerable<ArchiveFile> newer = earlier.Backups.Where(backup => ArchiveFile.ByName.Compare(backup, Backups.Max) > 0 && !Repaired.Contains(backup));
+        IEnumerable<ArchiveFile> newer = earlier.Backups.Where(backup =>
+            ArchiveFile.ByName.Compare(backup, Backups.Max) > 0 && !Repaired.Contains(backup)
+        );
         BackupManifest merged = this with { Backups = Backups.Union(newer) };
-        if (earlier.Last is { } last && (last.Revision > (Last?.Revision ?? 0) || earlier.LastIndex > LastIndex) && Keeps(last) && !Repaired.Contains(last))
+        if (
+            earlier.Last is { } last
+            && (last.Revision > (Last?.Revision ?? 0) || earlier.LastIndex > LastIndex)
+            && Keeps(last)
+            && !Repaired.Contains(last)
+        )
         {
             merged = merged.With(last, earlier.LastIndex);
         }
@@ -108,8 +155,12 @@ public sealed record BackupManifest(ClusterId Cluster)
         return merged.WithLost(earlier.Lost);
     }
 
-    /// <summary>Leaves out the backups that the retention rules do not select, and the changes that only those need.</summary>
-    /// <param name="verified">A backup that is always kept. If the manifest lacks it, or if files are lost, nothing is left out.</param>
+    /// <summary>
+    /// Leaves out the backups that the retention rules do not select, and the changes that only those need.
+    /// </summary>
+    /// <param name="verified">
+    /// A backup that is always kept. If the manifest lacks it, or if files are lost, nothing is left out.
+    /// </param>
     public BackupManifest Pruned(RetentionPolicy retention, ArchiveFile verified)
     {
         if (!Backups.Contains(verified) || !Lost.IsEmpty)
@@ -117,15 +168,23 @@ public sealed record BackupManifest(ClusterId Cluster)
             return this;
         }
 
-        // Lost backups may come back, so their loss must not lead to deletions. They go only when the rules would drop them anyway.
-        long first = Math.Max(FirstRevision, Backups.Count > retention.Last ? Math.Min(Backups[^retention.Last].Revision, verified.Revision) : 0);
-        IReadOnlyList<ArchiveFile> keptIfIntact = retention.Select(Backups.Union(Repaired.Where(file => file.After is null)));
+        // Lost backups may come back, so their loss must not lead to deletions. They go only when the rules would drop
+        // them anyway.
+        long first = Math.Max(
+            FirstRevision,
+            Backups.Count > retention.Last ? Math.Min(Backups[^retention.Last].Revision, verified.Revision) : 0
+        );
+        IReadOnlyList<ArchiveFile> keptIfIntact = retention.Select(
+            Backups.Union(Repaired.Where(file => file.After is null))
+        );
         return this with
         {
             FirstRevision = first,
             Backups = None.Union(retention.Select(Backups)).Add(verified),
             Last = Last?.Revision >= first ? Last : null,
-            Repaired = None.Union(Repaired.Where(file => file.After is null ? keptIfIntact.Contains(file) : file.Revision >= first)),
+            Repaired = None.Union(
+                Repaired.Where(file => file.After is null ? keptIfIntact.Contains(file) : file.Revision >= first)
+            ),
         };
     }
 
@@ -136,39 +195,54 @@ public sealed record BackupManifest(ClusterId Cluster)
     internal static BackupManifest? Decode(ClusterId cluster, ReadOnlySpan<byte> bytes)
     {
         int end = bytes.LastIndexOf("sha256 "u8);
-        if (end < 0 || !bytes[end..].SequenceEqual(ChecksumOf(bytes[..end]))
-            || Encoding.UTF8.GetString(bytes[..end]).Split('\n') is not [FirstLine, .. var rest])
+        if (
+            end < 0
+            || !bytes[end..].SequenceEqual(ChecksumOf(bytes[..end]))
+            || Encoding.UTF8.GetString(bytes[..end]).Split('\n') is not [FirstLine, .. var rest]
+        )
         {
             return null;
         }
 
-        ILookup<string, string> lines = rest.Select(line => line.Split(' ', 2)).ToLookup(parts => parts[0], parts => parts[^1]);
-        return !Digits.TryParse(lines["from"].FirstOrDefault(), out long first) ? null : new(cluster)
-        {
-            Members = string.Concat(lines["members"].SelectMany(text => text).Where(letter => !char.IsControl(letter))),
-            FirstRevision = first,
-            Backups = Files("backup"),
-            Last = Files("last").Max,
-            LastIndex = Digits.TryParse(lines["index"].FirstOrDefault(), out long index) ? index : 0,
-            Lost = Files("lost"),
-            Repaired = Files("repaired"),
-        };
+        ILookup<string, string> lines = rest.Select(line => line.Split(' ', 2))
+            .ToLookup(parts => parts[0], parts => parts[^1]);
+        return !Digits.TryParse(lines["from"].FirstOrDefault(), out long first)
+            ? null
+            : new(cluster)
+            {
+                Members = string.Concat(
+                    lines["members"].SelectMany(text => text).Where(letter => !char.IsControl(letter))
+                ),
+                FirstRevision = first,
+                Backups = Files("backup"),
+                Last = Files("last").Max,
+                LastIndex = Digits.TryParse(lines["index"].FirstOrDefault(), out long index) ? index : 0,
+                Lost = Files("lost"),
+                Repaired = Files("repaired"),
+            };
 
-        ImmutableSortedSet<ArchiveFile> Files(string kind) => None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, 0)).OfType<ArchiveFile>());
+        ImmutableSortedSet<ArchiveFile> Files(string kind) =>
+            None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, 0)).OfType<ArchiveFile>());
     }
 
     internal byte[] Encode()
     {
         IEnumerable<string> lines =
         [
-            FirstLine, $"members {Members}", FormattableString.Invariant($"from {FirstRevision}"),
+            FirstLine,
+            $"members {Members}",
+            FormattableString.Invariant($"from {FirstRevision}"),
             .. Backups.Select(file => $"backup {file.Name}"),
-            .. Last is null ? Array.Empty<string>() : [$"last {Last.Name}", FormattableString.Invariant($"index {LastIndex}")],
-            .. Lost.Select(file => $"lost {file.Name}"), .. Repaired.Select(file => $"repaired {file.Name}"),
+            .. Last is null
+                ? Array.Empty<string>()
+                : [$"last {Last.Name}", FormattableString.Invariant($"index {LastIndex}")],
+            .. Lost.Select(file => $"lost {file.Name}"),
+            .. Repaired.Select(file => $"repaired {file.Name}"),
         ];
         byte[] text = Encoding.UTF8.GetBytes(string.Concat(lines.Select(line => line + "\n")));
         return [.. text, .. ChecksumOf(text)];
     }
 
-    private static byte[] ChecksumOf(ReadOnlySpan<byte> text) => Encoding.ASCII.GetBytes($"sha256 {Convert.ToHexStringLower(SHA256.HashData(text))}\n");
+    private static byte[] ChecksumOf(ReadOnlySpan<byte> text) =>
+        Encoding.ASCII.GetBytes($"sha256 {Convert.ToHexStringLower(SHA256.HashData(text))}\n");
 }

@@ -1,23 +1,34 @@
 namespace RaftStore.Backup;
 
-/// <summary>A place that holds files: a directory, or a prefix in an S3 bucket. Paths are relative to the target, with <c>/</c> between their parts.</summary>
-/// <remarks>Every method blocks, and reports a failure as a <see cref="BackupException"/>, a <see cref="StorageIoException"/> or an exception of
-/// <c>System.IO</c>. Not thread-safe.</remarks>
+/// <summary>
+/// A place that holds files: a directory, or a prefix in an S3 bucket. Paths are relative to the target, with <c>/</c>
+/// between their parts.
+/// </summary>
+/// <remarks>
+/// Every method blocks, and reports a failure as a <see cref="BackupException"/>, a <see cref="StorageIoException"/> or
+/// an exception of <c>System.IO</c>. Not thread-safe.
+/// </remarks>
 public abstract class BackupTarget : IDisposable
 {
     /// <summary>The names of the target's top-level folders.</summary>
     public abstract IEnumerable<string> ListFolders();
 
-    /// <summary>Streams the files in a folder whose names sort between two names, in any order. A missing folder has no files. Some servers leave
-    /// out files that exist.</summary>
+    /// <summary>
+    /// Streams the files in a folder whose names sort between two names, in any order. A missing folder has no files.
+    /// Some servers leave out files that exist.
+    /// </summary>
     /// <remarks>During the enumeration, the caller may delete files that were already returned.</remarks>
     public abstract IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before);
 
-    /// <summary>Creates or replaces a file. The file appears only after the <paramref name="write"/> callback has finished. When this method returns, the
-    /// file is durable.</summary>
+    /// <summary>
+    /// Creates or replaces a file. The file appears only after the <paramref name="write"/> callback has finished. When
+    /// this method returns, the file is durable.
+    /// </summary>
     public abstract void Write(string path, Action<SnapshotSink> write);
 
-    /// <summary>Opens a file. A missing file causes <see cref="BackupError.NotFound"/>, either now or when the file is read.</summary>
+    /// <summary>
+    /// Opens a file. A missing file causes <see cref="BackupError.NotFound"/>, either now or when the file is read.
+    /// </summary>
     public abstract IReadableFile Open(string path);
 
     /// <summary>Deletes a file, if it exists.</summary>
@@ -39,12 +50,14 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
     /// <summary>How long an unfinished file must stay unchanged to count as abandoned by a crashed node.</summary>
     private static readonly TimeSpan AbandonedAfter = TimeSpan.FromHours(1);
 
-    public override IEnumerable<string> ListFolders() => new DirectoryInfo(root).EnumerateDirectories().Select(folder => folder.Name);
+    public override IEnumerable<string> ListFolders() =>
+        new DirectoryInfo(root).EnumerateDirectories().Select(folder => folder.Name);
 
     // Another node may delete a file during the listing.
     public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before) =>
         (new DirectoryInfo(PathOf(folder)) is { Exists: true } found ? found.EnumerateFiles() : [])
-            .Where(file => IsBetween(file.Name, after, before) && file.Exists).Select(file => (file.Name, file.Length));
+            .Where(file => IsBetween(file.Name, after, before) && file.Exists)
+            .Select(file => (file.Name, file.Length));
 
     public override void Write(string path, Action<SnapshotSink> write)
     {
@@ -56,8 +69,11 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
             Array.ForEach([cluster, root, Path.GetDirectoryName(root) ?? root], files.SyncDirectory);
         }
 
-        foreach (string abandoned in Directory.GetFiles(cluster, "*" + TemporarySuffix)
-            .Where(file => DateTime.UtcNow - File.GetLastWriteTimeUtc(file) > AbandonedAfter))
+        foreach (
+            string abandoned in Directory
+                .GetFiles(cluster, "*" + TemporarySuffix)
+                .Where(file => DateTime.UtcNow - File.GetLastWriteTimeUtc(file) > AbandonedAfter)
+        )
         {
             File.Delete(abandoned);
         }
@@ -81,7 +97,9 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
     }
 
     public override IReadableFile Open(string path) =>
-        File.Exists(PathOf(path)) ? files.Open(PathOf(path), FileOpenMode.Read) : throw new BackupException(BackupError.NotFound, $"{path} does not exist");
+        File.Exists(PathOf(path))
+            ? files.Open(PathOf(path), FileOpenMode.Read)
+            : throw new BackupException(BackupError.NotFound, $"{path} does not exist");
 
     public override void Delete(string path) => File.Delete(PathOf(path));
 

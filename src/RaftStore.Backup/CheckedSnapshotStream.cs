@@ -6,8 +6,10 @@ using RaftStore.Contracts;
 namespace RaftStore.Backup;
 
 /// <summary>Passes a snapshot on to a stream that cannot be read again, and checks its SHA-256 on the way.</summary>
-/// <remarks>What was written to a pipe cannot be taken back. So the trailer is held back until the check has passed: without it, no reader accepts the
-/// snapshot.</remarks>
+/// <remarks>
+/// What was written to a pipe cannot be taken back. So the trailer is held back until the check has passed: without it,
+/// no reader accepts the snapshot.
+/// </remarks>
 /// <param name="target">Receives the snapshot. It is not closed.</param>
 /// <param name="name">The target's name, for messages.</param>
 public sealed class CheckedSnapshotStream(Stream target, string name) : SequentialStream(FileAccess.Write)
@@ -20,7 +22,10 @@ public sealed class CheckedSnapshotStream(Stream target, string name) : Sequenti
     private long _passedBytes;
 
     /// <inheritdoc/>
-    public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer,
+        CancellationToken cancellationToken = default
+    )
     {
         _held.Write(buffer.Span);
         int count = Math.Max(0, _held.WrittenCount - SnapshotFormat.TrailerBytes);

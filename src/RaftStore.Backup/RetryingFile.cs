@@ -1,15 +1,20 @@
 namespace RaftStore.Backup;
 
 /// <summary>A file of a target that tells a damaged file from a failing target.</summary>
-/// <remarks>A disk or a server with checksums does not return wrong bytes, but fails the read: MinIO 2025-01-20 ends the response early. So a read that fails
-/// twice, while the target responds to other requests, throws <see cref="BackupError.Unreadable"/>.</remarks>
+/// <remarks>
+/// A disk or a server with checksums does not return wrong bytes, but fails the read: MinIO 2025-01-20 ends the
+/// response early. So a read that fails twice, while the target responds to other requests, throws
+/// <see cref="BackupError.Unreadable"/>.
+/// </remarks>
 internal sealed class RetryingFile : IReadableFile
 {
     private readonly BackupTarget _target;
     private readonly string _path;
     private readonly IReadableFile _file;
 
-    /// <exception cref="BackupException">The file does not exist or cannot be read, or the target has failed.</exception>
+    /// <exception cref="BackupException">
+    /// The file does not exist or cannot be read, or the target has failed.
+    /// </exception>
     public RetryingFile(BackupTarget target, string path)
     {
         (_target, _path) = (target, path);
@@ -45,8 +50,11 @@ internal sealed class RetryingFile : IReadableFile
 
     public void Dispose() => _file.Dispose();
 
-    private static bool MayBeDamage(Exception failure) => failure is StorageIoException or IOException
-        or BackupException { Error: BackupError.Unavailable, InnerException: not OperationCanceledException };
+    private static bool MayBeDamage(Exception failure) =>
+        failure
+            is StorageIoException
+                or IOException
+                or BackupException { Error: BackupError.Unavailable, InnerException: not OperationCanceledException };
 
     /// <summary>Returns if the read should be tried again.</summary>
     private void Judge(Exception failure, int attempt)
@@ -63,7 +71,11 @@ internal sealed class RetryingFile : IReadableFile
 
         if (attempt > 1)
         {
-            throw new BackupException(BackupError.Unreadable, $"{_path} cannot be read: {failure.Message.TrimEnd('.')}", failure);
+            throw new BackupException(
+                BackupError.Unreadable,
+                $"{_path} cannot be read: {failure.Message.TrimEnd('.')}",
+                failure
+            );
         }
     }
 }

@@ -5,12 +5,17 @@ using RaftStore.Contracts.Tls;
 namespace RaftStore.Backup;
 
 /// <summary>Keeps the AWS SDK's code off the threads that serve sockets.</summary>
-/// <remarks>RaftStore's server runs I/O continuations directly on its socket threads. The AWS SDK blocks its thread while it parses a response. Parsing on a
-/// socket thread would stall client connections, and could deadlock if the same thread has to receive the rest of the response.</remarks>
+/// <remarks>
+/// RaftStore's server runs I/O continuations directly on its socket threads. The AWS SDK blocks its thread while it
+/// parses a response. Parsing on a socket thread would stall client connections, and could deadlock if the same thread
+/// has to receive the rest of the response.
+/// </remarks>
 /// <param name="authorities">The only CAs to trust; null for the system's.</param>
 internal sealed class S3HttpClientFactory(X509Certificate2Collection? authorities) : HttpClientFactory
 {
-    /// <summary>The size limit of buffered responses; downloads are not buffered. A listing of 1,000 files has less than 1 MiB.</summary>
+    /// <summary>
+    /// The size limit of buffered responses; downloads are not buffered. A listing of 1,000 files has less than 1 MiB.
+    /// </summary>
     private const int MaxResponseBytes = 4 << 20;
 
     public override HttpClient CreateHttpClient(IClientConfig clientConfig)
@@ -26,7 +31,10 @@ internal sealed class S3HttpClientFactory(X509Certificate2Collection? authoritie
 
     private sealed class BufferingHandler : DelegatingHandler
     {
-        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        protected override async Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
 

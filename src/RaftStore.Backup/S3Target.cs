@@ -7,23 +7,34 @@ using Amazon.S3.Model;
 
 namespace RaftStore.Backup;
 
-/// <summary>A prefix in a bucket of Amazon S3 or of a compatible server. Credentials, the region and the CAs come from the <c>AWS_*</c> variables.</summary>
+/// <summary>
+/// A prefix in a bucket of Amazon S3 or of a compatible server. Credentials, the region and the CAs come from the
+/// <c>AWS_*</c> variables.
+/// </summary>
 public sealed class S3Target : BackupTarget
 {
-    /// <summary>The initial part size. An upload buffers one part in memory. S3 requires parts of at least 5 MiB.</summary>
+    /// <summary>
+    /// The initial part size. An upload buffers one part in memory. S3 requires parts of at least 5 MiB.
+    /// </summary>
     private const int PartBytes = 8 << 20;
 
-    /// <summary>The number of parts after which the part size doubles. Because the parts grow, a file of nearly 500 GiB fits within S3's limit of 10,000
-    /// parts.</summary>
+    /// <summary>
+    /// The number of parts after which the part size doubles. Because the parts grow, a file of nearly 500 GiB fits
+    /// within S3's limit of 10,000 parts.
+    /// </summary>
     private const int PartsPerSize = 2000;
 
     /// <summary>How many bytes each range request downloads.</summary>
     private const int WindowBytes = 4 << 20;
 
-    /// <summary>How many bytes the first request downloads. The manifest and most change files fit, and a look at a large file stays cheap.</summary>
+    /// <summary>
+    /// How many bytes the first request downloads. The manifest and most change files fit, and a look at a large file
+    /// stays cheap.
+    /// </summary>
     private const int FirstWindowBytes = 256 << 10;
 
-    private readonly string _bucket, _prefix;
+    private readonly string _bucket,
+        _prefix;
     private readonly Uri? _endpoint;
     private readonly DateTime? _versionAt;
     private readonly AwsConnection _aws;
@@ -36,11 +47,21 @@ public sealed class S3Target : BackupTarget
     /// <param name="prefix">The prefix in the bucket, which must be empty or end with a slash.</param>
     /// <param name="endpoint">The server's URL; null for Amazon S3.</param>
     /// <param name="cancellation">Cancels all requests.</param>
-    /// <param name="versionAt">Read the last version of each object that was written up to this UTC time, even if a delete marker hides it. Null to read the
-    /// current objects.</param>
-    /// <param name="environment">Looks up variables; null for the process's. The AWS SDK always reads an access key from the process's variables.</param>
-    public S3Target(string bucket, string prefix, Uri? endpoint, CancellationToken cancellation, DateTime? versionAt = null,
-        Func<string, string?>? environment = null)
+    /// <param name="versionAt">
+    /// Read the last version of each object that was written up to this UTC time, even if a delete marker hides it.
+    /// Null to read the current objects.
+    /// </param>
+    /// <param name="environment">
+    /// Looks up variables; null for the process's. The AWS SDK always reads an access key from the process's variables.
+    /// </param>
+    public S3Target(
+        string bucket,
+        string prefix,
+        Uri? endpoint,
+        CancellationToken cancellation,
+        DateTime? versionAt = null,
+        Func<string, string?>? environment = null
+    )
     {
         (_bucket, _prefix, _endpoint, _versionAt) = (bucket, prefix, endpoint, versionAt);
         _aws = new AwsConnection(environment ?? Environment.GetEnvironmentVariable, cancellation);
@@ -51,8 +72,14 @@ public sealed class S3Target : BackupTarget
 
     /// <inheritdoc/>
     public override IEnumerable<string> ListFolders() =>
-        (_versionAt is null ? Pages(_prefix, after: null).Select(page => page.CommonPrefixes) : VersionPages(_prefix).Select(page => page.CommonPrefixes))
-            .SelectMany(folders => folders ?? []).Select(folder => folder[_prefix.Length..].TrimEnd('/')).Distinct();
+        (
+            _versionAt is null
+                ? Pages(_prefix, after: null).Select(page => page.CommonPrefixes)
+                : VersionPages(_prefix).Select(page => page.CommonPrefixes)
+        )
+            .SelectMany(folders => folders ?? [])
+            .Select(folder => folder[_prefix.Length..].TrimEnd('/'))
+            .Distinct();
 
     /// <inheritdoc/>
     public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before)
@@ -62,15 +89,18 @@ public sealed class S3Target : BackupTarget
         {
             List<S3ObjectVersion> versions = [.. Versions(start)];
             versions.ForEach(version => _versions[version.Key] = version.VersionId);
-            return versions.Select(version => (Name: version.Key[start.Length..], version.Size ?? 0)).Where(file => IsBetween(file.Name, after, before));
+            return versions
+                .Select(version => (Name: version.Key[start.Length..], version.Size ?? 0))
+                .Where(file => IsBetween(file.Name, after, before));
         }
 
-        // rclone's S3 server sorts by time, not by name, and ignores a listing's start key unless an object has that key. Because names may be out of order,
-        // keep listing until a whole page of names is past the upper bound.
+        // rclone's S3 server sorts by time, not by name, and ignores a listing's start key unless an object has that
+        // key. Because names may be out of order, keep listing until a whole page of names is past the upper bound.
         return Pages(start, after.Length == 0 ? null : start + after)
             .Select(page => (page.S3Objects ?? []).ConvertAll(file => (Name: file.Key[start.Length..], file.Size ?? 0)))
             .TakeWhile(page => page.Count == 0 || page.Exists(file => string.CompareOrdinal(file.Name, before) < 0))
-            .SelectMany(page => page).Where(file => IsBetween(file.Name, after, before));
+            .SelectMany(page => page)
+            .Where(file => IsBetween(file.Name, after, before));
     }
 
     /// <inheritdoc/>
@@ -85,8 +115,14 @@ public sealed class S3Target : BackupTarget
     public override IReadableFile Open(string path)
     {
         string key = _prefix + path;
-        string? version = _versionAt is null ? null : _versions.GetValueOrDefault(key) ?? Versions(key).FirstOrDefault(found => found.Key == key)?.VersionId
-            ?? throw new BackupException(BackupError.NotFound, $"S3 bucket {_bucket}: {key} has no version from that time or earlier");
+        string? version = _versionAt is null
+            ? null
+            : _versions.GetValueOrDefault(key)
+                ?? Versions(key).FirstOrDefault(found => found.Key == key)?.VersionId
+                ?? throw new BackupException(
+                    BackupError.NotFound,
+                    $"S3 bucket {_bucket}: {key} has no version from that time or earlier"
+                );
         return new S3Download(this, key, version);
     }
 
@@ -98,42 +134,64 @@ public sealed class S3Target : BackupTarget
 
     private AmazonS3Client CreateClient()
     {
-        string? url = _endpoint?.AbsoluteUri ?? _aws.Variable("AWS_ENDPOINT_URL_S3") ?? _aws.Variable("AWS_ENDPOINT_URL");
+        string? url = _endpoint?.AbsoluteUri
+            ?? _aws.Variable("AWS_ENDPOINT_URL_S3")
+            ?? _aws.Variable("AWS_ENDPOINT_URL");
         AmazonS3Config config = _aws.Configure(new AmazonS3Config(), url);
         config.ForcePathStyle = url is not null;
 
-        // By default the SDK appends checksums to an upload, and some S3 servers store them as part of the file. Uploads have Content-MD5 instead.
+        // By default the SDK appends checksums to an upload, and some S3 servers store them as part of the file.
+        // Uploads have Content-MD5 instead.
         config.RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED;
         config.ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED;
-        return WebIdentityCredentials.Find(_aws) is { } identity ? new AmazonS3Client(identity, config) : new AmazonS3Client(config);
+        return WebIdentityCredentials.Find(_aws) is { } identity
+            ? new AmazonS3Client(identity, config)
+            : new AmazonS3Client(config);
     }
 
     private IEnumerable<ListObjectsV2Response> Pages(string start, string? after)
     {
-        ListObjectsV2Request request = new() { BucketName = _bucket, Prefix = start, Delimiter = "/", StartAfter = after };
+        ListObjectsV2Request request = new()
+        {
+            BucketName = _bucket,
+            Prefix = start,
+            Delimiter = "/",
+            StartAfter = after,
+        };
         do
         {
             ListObjectsV2Response page = Send(token => Client.ListObjectsV2Async(request, token));
             yield return page;
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
-        }
-        while (request.ContinuationToken is not null);
+        } while (request.ContinuationToken is not null);
     }
 
-    /// <summary>The version to read of each object. S3 lists an object's versions from the newest to the oldest.</summary>
-    private IEnumerable<S3ObjectVersion> Versions(string start) => VersionPages(start).SelectMany(page => page.Versions ?? [])
-        .Where(version => version.IsDeleteMarker != true && version.LastModified?.ToUniversalTime() <= _versionAt).DistinctBy(version => version.Key);
+    /// <summary>
+    /// The version to read of each object. S3 lists an object's versions from the newest to the oldest.
+    /// </summary>
+    private IEnumerable<S3ObjectVersion> Versions(string start) =>
+        VersionPages(start)
+            .SelectMany(page => page.Versions ?? [])
+            .Where(version => version.IsDeleteMarker != true && version.LastModified?.ToUniversalTime() <= _versionAt)
+            .DistinctBy(version => version.Key);
 
     private IEnumerable<ListVersionsResponse> VersionPages(string start)
     {
-        ListVersionsRequest request = new() { BucketName = _bucket, Prefix = start, Delimiter = "/" };
+        ListVersionsRequest request = new()
+        {
+            BucketName = _bucket,
+            Prefix = start,
+            Delimiter = "/",
+        };
         do
         {
             ListVersionsResponse page = Send(token => Client.ListVersionsAsync(request, token));
             yield return page;
-            (request.KeyMarker, request.VersionIdMarker) = (page.IsTruncated == true ? page.NextKeyMarker : null, page.NextVersionIdMarker);
-        }
-        while (!string.IsNullOrEmpty(request.KeyMarker));
+            (request.KeyMarker, request.VersionIdMarker) = (
+                page.IsTruncated == true ? page.NextKeyMarker : null,
+                page.NextVersionIdMarker
+            );
+        } while (!string.IsNullOrEmpty(request.KeyMarker));
     }
 
     private T Send<T>(Func<CancellationToken, Task<T>> request)
@@ -142,7 +200,10 @@ public sealed class S3Target : BackupTarget
         {
             return _aws.Send($"S3 bucket {_bucket}", request);
         }
-        catch (BackupException failure) when (failure.InnerException is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError })
+        catch (BackupException failure)
+            when (failure.InnerException
+                    is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
+            )
         {
             // The next client reads AWS_CA_BUNDLE again, so a new CA needs no restart.
             _client?.Dispose();
@@ -151,7 +212,9 @@ public sealed class S3Target : BackupTarget
         }
     }
 
-    /// <summary>Uploads a file of unknown length: in one request if it fits into a part, otherwise as a multipart upload.</summary>
+    /// <summary>
+    /// Uploads a file of unknown length: in one request if it fits into a part, otherwise as a multipart upload.
+    /// </summary>
     private sealed class S3Upload(S3Target target, string key) : IDisposable
     {
         private readonly List<PartETag> _parts = [];
@@ -179,14 +242,31 @@ public sealed class S3Target : BackupTarget
         {
             if (_uploadId is null)
             {
-                PutObjectRequest whole = new() { BucketName = target._bucket, Key = key, InputStream = Body(), MD5Digest = Md5(), UseChunkEncoding = false };
+                PutObjectRequest whole = new()
+                {
+                    BucketName = target._bucket,
+                    Key = key,
+                    InputStream = Body(),
+                    MD5Digest = Md5(),
+                    UseChunkEncoding = false,
+                };
                 target.Send(token => target.Client.PutObjectAsync(whole, token));
                 return;
             }
 
             SendPart();
-            target.Send(token => target.Client.CompleteMultipartUploadAsync(
-                new CompleteMultipartUploadRequest { BucketName = target._bucket, Key = key, UploadId = _uploadId, PartETags = _parts }, token));
+            target.Send(token =>
+                target.Client.CompleteMultipartUploadAsync(
+                    new CompleteMultipartUploadRequest
+                    {
+                        BucketName = target._bucket,
+                        Key = key,
+                        UploadId = _uploadId,
+                        PartETags = _parts,
+                    },
+                    token
+                )
+            );
             _uploadId = null;
         }
 
@@ -198,7 +278,9 @@ public sealed class S3Target : BackupTarget
             {
                 if (_uploadId is not null)
                 {
-                    target.Send(token => target.Client.AbortMultipartUploadAsync(target._bucket, key, _uploadId, token));
+                    target.Send(token =>
+                        target.Client.AbortMultipartUploadAsync(target._bucket, key, _uploadId, token)
+                    );
                 }
             }
             catch (BackupException)
@@ -215,7 +297,9 @@ public sealed class S3Target : BackupTarget
 
         private void SendPart()
         {
-            _uploadId ??= target.Send(token => target.Client.InitiateMultipartUploadAsync(target._bucket, key, token)).UploadId;
+            _uploadId ??= target
+                .Send(token => target.Client.InitiateMultipartUploadAsync(target._bucket, key, token))
+                .UploadId;
             UploadPartRequest part = new()
             {
                 BucketName = target._bucket,
@@ -226,7 +310,9 @@ public sealed class S3Target : BackupTarget
                 MD5Digest = Md5(),
                 UseChunkEncoding = false,
             };
-            _parts.Add(new PartETag(_parts.Count + 1, target.Send(token => target.Client.UploadPartAsync(part, token)).ETag));
+            _parts.Add(
+                new PartETag(_parts.Count + 1, target.Send(token => target.Client.UploadPartAsync(part, token)).ETag)
+            );
             _count = 0;
             if (_parts.Count % PartsPerSize == 0)
             {
@@ -236,7 +322,9 @@ public sealed class S3Target : BackupTarget
         }
     }
 
-    /// <summary>Reads an object one range at a time, so that no connection stays open while the reader pauses.</summary>
+    /// <summary>
+    /// Reads an object one range at a time, so that no connection stays open while the reader pauses.
+    /// </summary>
     private sealed class S3Download : ChunkedFile
     {
         private readonly S3Target _target;
@@ -247,17 +335,32 @@ public sealed class S3Target : BackupTarget
 
         public S3Download(S3Target target, string key, string? version)
         {
-            (_target, _request) = (target, new GetObjectRequest { BucketName = target._bucket, Key = key, VersionId = version });
+            (_target, _request) = (
+                target,
+                new GetObjectRequest
+                {
+                    BucketName = target._bucket,
+                    Key = key,
+                    VersionId = version,
+                }
+            );
             try
             {
-                // The length and the first bytes come from one response, so they belong together even if the object is being replaced.
+                // The length and the first bytes come from one response, so they belong together even if the object is
+                // being replaced.
                 using GetObjectResponse first = Get(start: 0, FirstWindowBytes);
                 _etag = first.ETag;
-                LengthBytes = first.ContentRange?.Split('/') is [_, string total] && long.TryParse(total, CultureInfo.InvariantCulture, out long bytes)
-                    ? bytes : first.ContentLength;
+                LengthBytes =
+                    first.ContentRange?.Split('/') is [_, string total]
+                    && long.TryParse(total, CultureInfo.InvariantCulture, out long bytes)
+                        ? bytes
+                        : first.ContentLength;
                 Load(first, start: 0, (int)Math.Min(FirstWindowBytes, LengthBytes));
             }
-            catch (BackupException empty) when (empty.InnerException is AmazonS3Exception { StatusCode: HttpStatusCode.RequestedRangeNotSatisfiable })
+            catch (BackupException empty)
+                when (empty.InnerException
+                        is AmazonS3Exception { StatusCode: HttpStatusCode.RequestedRangeNotSatisfiable }
+                )
             {
                 // An empty object has no first byte.
             }
@@ -286,7 +389,10 @@ public sealed class S3Target : BackupTarget
                 using GetObjectResponse response = Get(start, count);
                 if (response.ETag != _etag)
                 {
-                    throw new BackupException(BackupError.Unavailable, $"S3 bucket {_target._bucket}: {_request.Key} was replaced during the read. Try again");
+                    throw new BackupException(
+                        BackupError.Unavailable,
+                        $"S3 bucket {_target._bucket}: {_request.Key} was replaced during the read. Try again"
+                    );
                 }
 
                 Load(response, start, count);

@@ -6,7 +6,10 @@ namespace RaftStore.Client;
 internal static class AsyncEnumerableExtensions
 {
     public static async IAsyncEnumerable<TResult> MapAsync<T, TResult>(
-        this IAsyncEnumerable<T> source, Func<T, TResult> map, [EnumeratorCancellation] CancellationToken cancellationToken)
+        this IAsyncEnumerable<T> source,
+        Func<T, TResult> map,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
     {
         await foreach (T item in source.WithCancellation(cancellationToken).ConfigureAwait(false))
         {

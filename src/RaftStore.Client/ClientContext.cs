@@ -14,18 +14,27 @@ internal sealed class ClientContext(RaftStoreClientOptions options)
 
     public ILogger Log { get; } = options.LoggerFactory?.CreateLogger(RaftStoreTelemetry.Name) ?? NullLogger.Instance;
 
-    /// <summary>The monotonic time since the client was created. All of the client's timestamps use this clock.</summary>
+    /// <summary>
+    /// The monotonic time since the client was created. All of the client's timestamps use this clock.
+    /// </summary>
     public TimeSpan Now => options.TimeProvider.GetElapsedTime(_origin);
 
     public static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
 
     public static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
 
-    /// <summary>Creates a stopped timer. The timer's callback does not inherit the caller's trace or log scopes.</summary>
+    /// <summary>
+    /// Creates a stopped timer. The timer's callback does not inherit the caller's trace or log scopes.
+    /// </summary>
     public ITimer CreateTimer(Action callback)
     {
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        return options.TimeProvider.CreateTimer(static state => ((Action)state!)(), callback, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        return options.TimeProvider.CreateTimer(
+            static state => ((Action)state!)(),
+            callback,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
     }
 
     /// <summary>Runs an application's callback, and logs any exception that it throws.</summary>

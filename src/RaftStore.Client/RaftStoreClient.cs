@@ -12,13 +12,13 @@ public sealed class RaftStoreClient : IRaftStoreClient
     private readonly HistoryClient _history;
     private readonly Lazy<Task> _closing;
 
-    /// <summary>Creates a client from a connection string; see <see cref="RaftStoreClientOptions.Parse"/>. The client does not connect until the first
-    /// call.</summary>
+    /// <summary>
+    /// Creates a client from a connection string; see <see cref="RaftStoreClientOptions.Parse"/>. The client does not
+    /// connect until the first call.
+    /// </summary>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
     public RaftStoreClient(string connectionString)
-        : this(RaftStoreClientOptions.Parse(connectionString))
-    {
-    }
+        : this(RaftStoreClientOptions.Parse(connectionString)) { }
 
     /// <summary>Creates a client. The client does not connect until the first call.</summary>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
@@ -29,9 +29,15 @@ public sealed class RaftStoreClient : IRaftStoreClient
         options.Validate();
         _context = new ClientContext(options);
         _runner = new RequestRunner(_context);
-        _runner.Endpoints.StateChanged += change => StateChanged?.GetInvocationList().Cast<EventHandler<RaftStoreStateChangedEventArgs>>().ToList()
-            .ForEach(handler => _context.RunCallback(nameof(StateChanged), () => handler(this, change)));
-        _gets = new GetBatcher(_context, _runner, (key, timeout, caller) => SendGetAsync(key, options: null, timeout, caller));
+        _runner.Endpoints.StateChanged += change =>
+            StateChanged
+                ?.GetInvocationList()
+                .Cast<EventHandler<RaftStoreStateChangedEventArgs>>()
+                .ToList()
+                .ForEach(handler => _context.RunCallback(nameof(StateChanged), () => handler(this, change)));
+        _gets = new GetBatcher(_context, _runner, (key, timeout, caller) =>
+            SendGetAsync(key, options: null, timeout, caller)
+        );
         _keeper = new LeaseKeeper(_context, _runner);
         _runner.Restores.Superseded += _keeper.LoseAll;
         _history = new HistoryClient(_context, _runner);
@@ -91,24 +97,43 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc cref="EndpointSet.OutageCause"/>
     internal string? OutageCause => _runner.Endpoints.OutageCause;
 
-    /// <summary>Ends running calls and watches, cancels the <c>Lost</c> token of every lock and lease, releases them, and closes the connections. If the
-    /// cluster does not respond, disposal takes about 5 seconds at most, and the locks expire after their TTL.</summary>
+    /// <summary>
+    /// Ends running calls and watches, cancels the <c>Lost</c> token of every lock and lease, releases them, and closes
+    /// the connections. If the cluster does not respond, disposal takes about 5 seconds at most, and the locks expire
+    /// after their TTL.
+    /// </summary>
     public ValueTask DisposeAsync() => new(_closing.Value);
 
     /// <summary>Does the same as <see cref="DisposeAsync"/>, and blocks until it is done.</summary>
     public void Dispose() => _closing.Value.GetAwaiter().GetResult();
 
     /// <inheritdoc/>
-    public Task<StoreEntry?> GetAsync(ByteSequence key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
+    public Task<StoreEntry?> GetAsync(
+        ByteSequence key,
+        ReadOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) =>
         options is null && !RaftStoreTelemetry.IsTraced
-            ? _gets.GetAsync(key, cancellationToken) : SendGetAsync(key, options, TimeSpan.MaxValue, cancellationToken);
+            ? _gets.GetAsync(key, cancellationToken)
+            : SendGetAsync(key, options, TimeSpan.MaxValue, cancellationToken);
 
-    /// <summary>Reads one key, like <see cref="GetAsync"/>, and also returns the store's revision and the staleness of the response.</summary>
-    public async Task<GetResult> ReadAsync(ByteSequence key, ReadOptions? options = null, CancellationToken cancellationToken = default)
+    /// <summary>
+    /// Reads one key, like <see cref="GetAsync"/>, and also returns the store's revision and the staleness of the
+    /// response.
+    /// </summary>
+    public async Task<GetResult> ReadAsync(
+        ByteSequence key,
+        ReadOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
-        ApiResponse response = await _runner.RunAsync(GetRequest(key, options), cancellationToken).ConfigureAwait(false);
+        ApiResponse response = await _runner
+            .RunAsync(GetRequest(key, options), cancellationToken)
+            .ConfigureAwait(false);
         StoreEntry? entry = ToEntry(key, options, response);
-        TimeSpan? staleness = response.Number("RaftStore-Staleness-Ms") is { } ms ? TimeSpan.FromMilliseconds(ms) : null;
+        TimeSpan? staleness = response.Number("RaftStore-Staleness-Ms") is { } ms
+            ? TimeSpan.FromMilliseconds(ms)
+            : null;
         return new GetResult(entry, response.Revision, response.Header("RaftStore-Node"), staleness)
         {
             DeletedRevision = entry is null ? response.Number("RaftStore-Deleted-Revision") : null,
@@ -116,22 +141,53 @@ public sealed class RaftStoreClient : IRaftStoreClient
     }
 
     /// <inheritdoc/>
-    public async Task<PutResult> PutAsync(ByteSequence key, ByteSequence value, PutOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<PutResult> PutAsync(
+        ByteSequence key,
+        ByteSequence value,
+        PutOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
-        string target = options is null ? KeyEncoding.Target(key.Span) : RequestTarget.Of(key.Span).Add(options).ToString();
-        ApiRequest request = Write("put", HttpMethod.Put, target, value, options?.Condition ?? default, options?.IdempotencyKey, options?.Fence);
+        string target = options is null
+            ? KeyEncoding.Target(key.Span)
+            : RequestTarget.Of(key.Span).Add(options).ToString();
+        ApiRequest request = Write(
+            "put",
+            HttpMethod.Put,
+            target,
+            value,
+            options?.Condition ?? default,
+            options?.IdempotencyKey,
+            options?.Fence
+        );
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         if (IsFailedCondition(request, response))
         {
-            return new PutResult { Applied = false, Revision = response.RevisionOrZero, CurrentModRevision = response.TaggedRevision() };
+            return new PutResult
+            {
+                Applied = false,
+                Revision = response.RevisionOrZero,
+                CurrentModRevision = response.TaggedRevision(),
+            };
         }
 
         PutKeyResponse result = response.Read(ApiJson.Default.PutKeyResponse);
-        return new PutResult { Applied = true, Revision = result.Revision, Version = result.Version, Previous = StoreEntry.OrNull(result.Prev) };
+        return new PutResult
+        {
+            Applied = true,
+            Revision = result.Revision,
+            Version = result.Version,
+            Previous = StoreEntry.OrNull(result.Prev),
+        };
     }
 
     /// <inheritdoc/>
-    public async Task<long> IncrementAsync(ByteSequence key, long amount = 1, IncrementOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<long> IncrementAsync(
+        ByteSequence key,
+        long amount = 1,
+        IncrementOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         string? ttl = null;
         if (options?.InitialTtl is { } initialTtl)
@@ -141,50 +197,97 @@ public sealed class RaftStoreClient : IRaftStoreClient
         }
 
         string target = RequestTarget.Of("/v1/increment", KeyRange.Only(key)).ToString();
-        ApiRequest request = Write("increment", HttpMethod.Post, target, body: default, WriteCondition.None, idempotencyKey: null, options?.Fence)
+        ApiRequest request = Write(
+                "increment",
+                HttpMethod.Post,
+                target,
+                body: default,
+                WriteCondition.None,
+                idempotencyKey: null,
+                options?.Fence
+            )
             .WithJson(new IncrementRequest(amount, ttl), ApiJson.Default.IncrementRequest);
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         return response.Read(ApiJson.Default.IncrementResponse).Value;
     }
 
     /// <inheritdoc/>
-    public async Task<DeleteResult> DeleteAsync(ByteSequence key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
-        await SendDeleteAsync(KeyEncoding.Target(key.Span), options, cancellationToken).ConfigureAwait(false);
+    public async Task<DeleteResult> DeleteAsync(
+        ByteSequence key,
+        DeleteOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => await SendDeleteAsync(KeyEncoding.Target(key.Span), options, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
-    public async Task<DeleteResult> DeleteRangeAsync(KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
-        options?.Condition.Header is not null ? throw new ArgumentException("A range deletion cannot have a condition. Use a transaction.", nameof(options))
-            : await SendDeleteAsync(RequestTarget.Of(range.ForDeletion(nameof(range))).ToString(), options, cancellationToken).ConfigureAwait(false);
+    public async Task<DeleteResult> DeleteRangeAsync(
+        KeyRange range,
+        DeleteOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) =>
+        options?.Condition.Header is not null
+            ? throw new ArgumentException(
+                "A range deletion cannot have a condition. Use a transaction.",
+                nameof(options)
+            )
+            : await SendDeleteAsync(
+                    RequestTarget.Of(range.ForDeletion(nameof(range))).ToString(),
+                    options,
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
 
     /// <inheritdoc/>
     public async Task<TxnResult> CommitAsync(TxnBuilder transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(transaction.ToRequest(), ApiJson.Default.TransactionRequest);
-        ApiRequest request = Transact(json, transaction.IdempotencyKey, transaction.Fence) with { IsWrite = transaction.Writes };
-        return TxnResult.Of((await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.TransactionResponse));
+        ApiRequest request = Transact(json, transaction.IdempotencyKey, transaction.Fence) with
+        {
+            IsWrite = transaction.Writes,
+        };
+        return TxnResult.Of(
+            (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).Read(
+                ApiJson.Default.TransactionResponse
+            )
+        );
     }
 
     /// <summary>Runs a transaction given in the JSON format of the HTTP API.</summary>
     /// <returns>Whether all conditions held, and the response's JSON.</returns>
-    public async Task<(bool Succeeded, ByteSequence Response)> CommitJsonAsync(ByteSequence json, CancellationToken cancellationToken = default)
+    public async Task<(bool Succeeded, ByteSequence Response)> CommitJsonAsync(
+        ByteSequence json,
+        CancellationToken cancellationToken = default
+    )
     {
-        ApiResponse response = await _runner.RunAsync(Transact(json, idempotencyKey: null, fence: null), cancellationToken).ConfigureAwait(false);
+        ApiResponse response = await _runner
+            .RunAsync(Transact(json, idempotencyKey: null, fence: null), cancellationToken)
+            .ConfigureAwait(false);
         return (response.Read(ApiJson.Default.TransactionSummary).Succeeded, response.Body);
     }
 
-    /// <summary>Lists one page of a range, in byte order. Unlike <see cref="ListPagesAsync"/>, this keeps no connection open between pages.</summary>
+    /// <summary>
+    /// Lists one page of a range, in byte order. Unlike <see cref="ListPagesAsync"/>, this keeps no connection open
+    /// between pages.
+    /// </summary>
     /// <param name="range">The keys to list; the same for every page of a listing.</param>
     /// <param name="options">What to list; the same for every page of a listing.</param>
     /// <param name="cursor">The <see cref="ListPage.Cursor"/> of the previous page; null for the first page.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.Compacted"/>: the revision of the first page was compacted meanwhile.</exception>
-    public async Task<ListPage> ListPageAsync(KeyRange range, ListOptions? options = null, string? cursor = null, CancellationToken cancellationToken = default)
+    /// <exception cref="RaftStoreException">
+    /// <see cref="RaftStoreErrorCode.Compacted"/>: the revision of the first page was compacted meanwhile.
+    /// </exception>
+    public async Task<ListPage> ListPageAsync(
+        KeyRange range,
+        ListOptions? options = null,
+        string? cursor = null,
+        CancellationToken cancellationToken = default
+    )
     {
         options ??= new ListOptions();
         ArgumentOutOfRangeException.ThrowIfLessThan(options.PageSize, 1, nameof(options));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.PageSize, ListOptions.MaxPageSize, nameof(options));
-        RequestTarget target = RequestTarget.Of(range)
+        RequestTarget target = RequestTarget
+            .Of(range)
             .AddFlag("keys_only", options.KeysOnly)
             .AddFlag("reverse", options.Reverse)
             .Add(options.Consistency)
@@ -199,12 +302,22 @@ public sealed class RaftStoreClient : IRaftStoreClient
         ApiRequest request = ApiRequest.Read(target.ToString(), "list", options.Consistency);
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         ListResponse page = response.Read(ApiJson.Default.ListResponse);
-        return page.More && string.IsNullOrEmpty(page.Cursor) ? throw response.Malformed("it announces another page without a cursor")
-            : new ListPage { Revision = page.Revision, Entries = [.. (page.Items ?? []).Select(StoreEntry.Of)], Cursor = page.More ? page.Cursor : null };
+        return page.More && string.IsNullOrEmpty(page.Cursor)
+            ? throw response.Malformed("it announces another page without a cursor")
+            : new ListPage
+            {
+                Revision = page.Revision,
+                Entries = [.. (page.Items ?? []).Select(StoreEntry.Of)],
+                Cursor = page.More ? page.Cursor : null,
+            };
     }
 
     /// <inheritdoc/>
-    public IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
+    public IAsyncEnumerable<ListPage> ListPagesAsync(
+        KeyRange range,
+        ListOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         options ??= new ListOptions();
         ArgumentOutOfRangeException.ThrowIfLessThan(Math.Min(options.PageSize, options.Limit ?? 1), 1, nameof(options));
@@ -212,10 +325,18 @@ public sealed class RaftStoreClient : IRaftStoreClient
     }
 
     /// <inheritdoc/>
-    public async Task<long> CountAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<long> CountAsync(
+        KeyRange range,
+        ListOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         options ??= new ListOptions();
-        RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).Add("revision", options.Revision)
+        RequestTarget target = RequestTarget
+            .Of(range)
+            .AddFlag("count_only", true)
+            .Add(options.Consistency)
+            .Add("revision", options.Revision)
             .Add("at", _history.MomentOf(options.At, options.Revision));
         ApiRequest request = ApiRequest.Read(target.ToString(), "count", options.Consistency);
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
@@ -223,7 +344,11 @@ public sealed class RaftStoreClient : IRaftStoreClient
     }
 
     /// <inheritdoc/>
-    public IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
+    public IAsyncEnumerable<WatchUpdate> WatchAsync(
+        KeyRange range,
+        WatchOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         options ??= new WatchOptions();
         Task<long>? present = options.FromRevision is null ? GetRevisionAsync(cancellationToken) : null;
@@ -238,8 +363,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public async Task<long> GetRevisionAsync(CancellationToken cancellationToken = default)
     {
-        // Listing one lease is the cheapest linearizable read that needs no permission. Every new watch reads the revision, and later writes wait for
-        // that, so it must not queue behind other reads.
+        // Listing one lease is the cheapest linearizable read that needs no permission. Every new watch reads the
+        // revision, and later writes wait for that, so it must not queue behind other reads.
         ApiRequest request = ApiRequest.Read("/v1/leases?limit=1", "revision") with { Lane = CallLane.Watches };
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }
@@ -252,31 +377,46 @@ public sealed class RaftStoreClient : IRaftStoreClient
         }
 
         ArgumentOutOfRangeException.ThrowIfNegative(options.MinRevision, nameof(options));
-        RequestTarget target = RequestTarget.Of(key.Span).Add(options).Add("at", _history.MomentOf(options.At, options.Revision));
+        RequestTarget target = RequestTarget
+            .Of(key.Span)
+            .Add(options)
+            .Add("at", _history.MomentOf(options.At, options.Revision));
         return options.MaxStaleness is not null && options.Consistency != ReadConsistency.Stale
             ? throw new ArgumentException("Only a stale read can have a limit on its staleness.", nameof(options))
-            : ApiRequest.Read(target.ToString(), "get", options.Consistency) with { Prefer = options.WithLastChange ? "author" : null };
+            : ApiRequest.Read(target.ToString(), "get", options.Consistency) with
+            {
+                Prefer = options.WithLastChange ? "author" : null,
+            };
     }
 
-    private static StoreEntry? ToEntry(ByteSequence key, ReadOptions? options, ApiResponse response) => response.Status switch
-    {
-        200 => new StoreEntry(key, response.Body)
+    private static StoreEntry? ToEntry(ByteSequence key, ReadOptions? options, ApiResponse response) =>
+        response.Status switch
         {
-            CreateRevision = response.Required("RaftStore-Create-Revision"),
-            ModRevision = response.Required("RaftStore-Mod-Revision"),
-            Version = response.Required("RaftStore-Version"),
-            Lease = response.Number("RaftStore-Lease", NumberStyles.AllowLeadingSign) ?? 0,
-            LastChange = options is { WithLastChange: true } ? ChangeInfo.Of(response) : null,
-        },
-        404 when response.Number("RaftStore-Revision") is not null => null,
-        _ => throw response.ToException(),
-    };
+            200 => new StoreEntry(key, response.Body)
+            {
+                CreateRevision = response.Required("RaftStore-Create-Revision"),
+                ModRevision = response.Required("RaftStore-Mod-Revision"),
+                Version = response.Required("RaftStore-Version"),
+                Lease = response.Number("RaftStore-Lease", NumberStyles.AllowLeadingSign) ?? 0,
+                LastChange = options is { WithLastChange: true } ? ChangeInfo.Of(response) : null,
+            },
+            404 when response.Number("RaftStore-Revision") is not null => null,
+            _ => throw response.ToException(),
+        };
 
     private static bool IsFailedCondition(ApiRequest request, ApiResponse response) =>
         request.Condition is not null && response.Code == RaftStoreErrorCode.ConditionFailed;
 
     private ApiRequest Write(
-        string operation, HttpMethod method, string target, ByteSequence body, WriteCondition condition, string? idempotencyKey, Fence? fence) => new()
+        string operation,
+        HttpMethod method,
+        string target,
+        ByteSequence body,
+        WriteCondition condition,
+        string? idempotencyKey,
+        Fence? fence
+    ) =>
+        new()
         {
             Operation = operation,
             Method = method,
@@ -291,22 +431,56 @@ public sealed class RaftStoreClient : IRaftStoreClient
         };
 
     private ApiRequest Transact(ByteSequence json, string? idempotencyKey, Fence? fence) =>
-        Write("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with { ContentType = ApiRequest.Json };
+        Write("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with
+        {
+            ContentType = ApiRequest.Json,
+        };
 
-    private async Task<StoreEntry?> SendGetAsync(ByteSequence key, ReadOptions? options, TimeSpan timeout, CancellationToken cancellationToken) =>
-        ToEntry(key, options, await _runner.RunAsync(GetRequest(key, options), timeout, cancellationToken).ConfigureAwait(false));
+    private async Task<StoreEntry?> SendGetAsync(
+        ByteSequence key,
+        ReadOptions? options,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    ) =>
+        ToEntry(
+            key,
+            options,
+            await _runner.RunAsync(GetRequest(key, options), timeout, cancellationToken).ConfigureAwait(false)
+        );
 
-    private async Task<DeleteResult> SendDeleteAsync(string target, DeleteOptions? options, CancellationToken cancellationToken)
+    private async Task<DeleteResult> SendDeleteAsync(
+        string target,
+        DeleteOptions? options,
+        CancellationToken cancellationToken
+    )
     {
-        ApiRequest request = Write("delete", HttpMethod.Delete, target, default, options?.Condition ?? default, options?.IdempotencyKey, options?.Fence);
+        ApiRequest request = Write(
+            "delete",
+            HttpMethod.Delete,
+            target,
+            default,
+            options?.Condition ?? default,
+            options?.IdempotencyKey,
+            options?.Fence
+        );
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         if (IsFailedCondition(request, response))
         {
-            return new DeleteResult { Applied = false, Revision = response.RevisionOrZero, CurrentModRevision = response.TaggedRevision() };
+            return new DeleteResult
+            {
+                Applied = false,
+                Revision = response.RevisionOrZero,
+                CurrentModRevision = response.TaggedRevision(),
+            };
         }
 
         DeleteResponse result = response.Read(ApiJson.Default.DeleteResponse);
-        return new DeleteResult { Applied = true, Revision = result.Revision, Deleted = result.Deleted };
+        return new DeleteResult
+        {
+            Applied = true,
+            Revision = result.Revision,
+            Deleted = result.Deleted,
+        };
     }
 
     private async Task CloseAsync()

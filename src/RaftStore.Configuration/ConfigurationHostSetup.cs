@@ -8,20 +8,31 @@ using Microsoft.Extensions.Options;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, and connects each RaftStore source to the host's logger.</summary>
-/// <remarks>An extension method on a configuration builder has no access to the host's service collection. Like <c>WebApplicationFactory</c>, this class
-/// registers its services when the host raises the HostBuilding diagnostic event. Hosts without a RaftStore source are left unchanged.</remarks>
+/// <summary>
+/// Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, and connects each RaftStore source to
+/// the host's logger.
+/// </summary>
+/// <remarks>
+/// An extension method on a configuration builder has no access to the host's service collection. Like
+/// <c>WebApplicationFactory</c>, this class registers its services when the host raises the HostBuilding diagnostic
+/// event. Hosts without a RaftStore source are left unchanged.
+/// </remarks>
 internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
 {
-    private static readonly Lazy<IDisposable> Subscription = new(() => DiagnosticListener.AllListeners.Subscribe(new ConfigurationHostSetup()));
+    private static readonly Lazy<IDisposable> Subscription = new(() =>
+        DiagnosticListener.AllListeners.Subscribe(new ConfigurationHostSetup())
+    );
 
     public static void ListenForHosts() => _ = Subscription.Value;
 
     public static void AddTo(IServiceCollection services)
     {
         services.AddOptions().AddHostedService<LoggerAttachmentService>();
-        if (services.LastOrDefault(service => service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService)?.ImplementationType
-            == typeof(OptionsFactory<>))
+        if (
+            services
+                .LastOrDefault(service => service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService)
+                ?.ImplementationType == typeof(OptionsFactory<>)
+        )
         {
             services.AddTransient(typeof(IOptionsFactory<>), typeof(SingleRevisionOptionsFactory<>));
         }
@@ -31,7 +42,8 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
     {
         if (value.Name == "Microsoft.Extensions.Hosting")
         {
-            // The subscription needs no disposal, because the host disposes of its DiagnosticListener once the host is built.
+            // The subscription needs no disposal, because the host disposes of its DiagnosticListener once the host is
+            // built.
             _ = value.Subscribe(this);
         }
     }
@@ -40,32 +52,36 @@ internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IO
     {
         if (value is { Key: "HostBuilding", Value: IHostBuilder host })
         {
-            host.ConfigureServices((context, services) =>
-            {
-                if (context.Configuration is ConfigurationManager && ProvidersOf(context.Configuration).Any())
+            host.ConfigureServices(
+                (context, services) =>
                 {
-                    AddTo(services);
+                    if (context.Configuration is ConfigurationManager && ProvidersOf(context.Configuration).Any())
+                    {
+                        AddTo(services);
+                    }
                 }
-            });
+            );
         }
     }
 
-    public void OnCompleted()
-    {
-    }
+    public void OnCompleted() { }
 
-    public void OnError(Exception error)
-    {
-    }
+    public void OnError(Exception error) { }
 
     private static IEnumerable<RaftStoreConfigurationProvider> ProvidersOf(IConfiguration? configuration) =>
         (configuration as IConfigurationRoot)?.Providers.OfType<RaftStoreConfigurationProvider>() ?? [];
 
-    /// <summary><see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all create their options objects through this
-    /// factory.</summary>
-    private sealed class SingleRevisionOptionsFactory<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(
-        IEnumerable<IConfigureOptions<T>> setups, IEnumerable<IPostConfigureOptions<T>> postConfigures, IEnumerable<IValidateOptions<T>> validations)
-        : OptionsFactory<T>(setups, postConfigures, validations), IOptionsFactory<T>
+    /// <summary>
+    /// <see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all create
+    /// their options objects through this factory.
+    /// </summary>
+    private sealed class SingleRevisionOptionsFactory<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T
+    >(
+        IEnumerable<IConfigureOptions<T>> setups,
+        IEnumerable<IPostConfigureOptions<T>> postConfigures,
+        IEnumerable<IValidateOptions<T>> validations
+    ) : OptionsFactory<T>(setups, postConfigures, validations), IOptionsFactory<T>
         where T : class
     {
         T IOptionsFactory<T>.Create(string name)

@@ -7,7 +7,10 @@ using RaftStore.Client;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Turns the keys of a prefix into configuration values. Remembers the last valid text of each JSON key. Not thread-safe.</summary>
+/// <summary>
+/// Turns the keys of a prefix into configuration values. Remembers the last valid text of each JSON key. Not
+/// thread-safe.
+/// </summary>
 internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationOptions options, ILogger log)
 {
     private readonly string[] _documentKeys = [.. options.JsonDocuments];
@@ -18,11 +21,17 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
     public Dictionary<string, string> ValidJson => _parsed.ToDictionary(pair => pair.Key, pair => pair.Value.Text);
 
     /// <summary>Takes over the <see cref="ValidJson"/> of an earlier process.</summary>
-    public void Remember(Dictionary<string, string> validJson) => _parsed = validJson.ToDictionary(pair => pair.Key, pair => new ParsedJson(pair.Value));
+    public void Remember(Dictionary<string, string> validJson) =>
+        _parsed = validJson.ToDictionary(pair => pair.Key, pair => new ParsedJson(pair.Value));
 
-    /// <summary>Returns the values by path. Documents come first, then JSON sections in key order, then single keys; each overrides the earlier ones.</summary>
+    /// <summary>
+    /// Returns the values by path. Documents come first, then JSON sections in key order, then single keys; each
+    /// overrides the earlier ones.
+    /// </summary>
     /// <param name="view">The keys.</param>
-    /// <param name="isStrict">Whether to throw for invalid JSON that has no earlier valid text, instead of leaving it out.</param>
+    /// <param name="isStrict">
+    /// Whether to throw for invalid JSON that has no earlier valid text, instead of leaving it out.
+    /// </param>
     /// <exception cref="FormatException">See <paramref name="isStrict"/>.</exception>
     public Dictionary<string, string?> Map(StoreView view, bool isStrict)
     {
@@ -42,7 +51,11 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
         }
 
         Dictionary<string, string?> values = new(view.Count, StringComparer.OrdinalIgnoreCase);
-        foreach (string name in _documentKeys.Where(parsed.ContainsKey).Concat(parsed.Keys.Except(_documentKeys).Order(StringComparer.Ordinal)))
+        foreach (
+            string name in _documentKeys
+                .Where(parsed.ContainsKey)
+                .Concat(parsed.Keys.Except(_documentKeys).Order(StringComparer.Ordinal))
+        )
         {
             string section = name.Length == 0 || _documentKeys.Contains(name) ? "" : name.Replace('/', ':') + ':';
             foreach ((string path, string? value) in parsed[name].Values)
@@ -65,7 +78,10 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
     /// <summary>A problem is logged once for each version of a key.</summary>
     private bool IsNew(StoreEntry entry) => _previous?.GetValueOrDefault(entry.Key) != entry;
 
-    /// <summary>Maps keys to paths, ignoring case and treating '/' as ':'. If two keys map to the same path, the last one written wins.</summary>
+    /// <summary>
+    /// Maps keys to paths, ignoring case and treating '/' as ':'. If two keys map to the same path, the last one
+    /// written wins.
+    /// </summary>
     private Dictionary<string, StoreEntry> ByPath(List<StoreEntry> entries)
     {
         Dictionary<string, StoreEntry> winners = new(entries.Count, StringComparer.OrdinalIgnoreCase);
@@ -78,7 +94,11 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
                     ConfigurationLog.NotText(log, entry.Key.ToString());
                 }
             }
-            else if (NameOf(entry).Replace('/', ':') is { Length: > 0 } path && !winners.TryAdd(path, entry) && IsNew(winners[path]))
+            else if (
+                NameOf(entry).Replace('/', ':') is { Length: > 0 } path
+                && !winners.TryAdd(path, entry)
+                && IsNew(winners[path])
+            )
             {
                 ConfigurationLog.Shadowed(log, entry.Key.ToString(), winners[path].Key.ToString());
             }
@@ -92,12 +112,16 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
     {
         try
         {
-            return !IsNew(entry) ? last : Utf8.IsValid(entry.Value.Span) ? new ParsedJson(entry.Value.ToString()) : throw new FormatException("Use UTF-8.");
+            return !IsNew(entry) ? last
+                : Utf8.IsValid(entry.Value.Span) ? new ParsedJson(entry.Value.ToString())
+                : throw new FormatException("Use UTF-8.");
         }
         catch (Exception e) when (e is JsonException or FormatException or InvalidOperationException)
         {
             // The message of a JsonException may quote a secret.
-            string reason = e is JsonException { LineNumber: var line } ? FormattableString.Invariant($"See line {line + 1}.") : e.Message;
+            string reason = e is JsonException { LineNumber: var line }
+                ? FormattableString.Invariant($"See line {line + 1}.")
+                : e.Message;
             if (isStrict && last is null)
             {
                 throw new FormatException($"The key '{entry.Key}' is not a valid JSON object. {reason}");

@@ -1,10 +1,14 @@
 namespace RaftStore.Configuration;
 
-/// <summary>Gives the current thread a fixed snapshot of each provider's values. A provider's values are captured when the thread first reads them, and stay
-/// fixed until the scope ends. The configuration binder reads one key at a time, so without a scope it could see half of a transaction during a
-/// reload.</summary>
-/// <remarks>A nested scope takes its own snapshot. If a nested scope reused the outer snapshot, options objects could be built from stale values and then
-/// cached.</remarks>
+/// <summary>
+/// Gives the current thread a fixed snapshot of each provider's values. A provider's values are captured when the
+/// thread first reads them, and stay fixed until the scope ends. The configuration binder reads one key at a time, so
+/// without a scope it could see half of a transaction during a reload.
+/// </summary>
+/// <remarks>
+/// A nested scope takes its own snapshot. If a nested scope reused the outer snapshot, options objects could be built
+/// from stale values and then cached.
+/// </remarks>
 internal sealed class ConfigurationReadScope : IDisposable
 {
     [ThreadStatic]
@@ -15,7 +19,9 @@ internal sealed class ConfigurationReadScope : IDisposable
 
     public static ConfigurationReadScope Begin() => _current = new ConfigurationReadScope();
 
-    /// <summary>Returns the current scope's snapshot of the provider's values. Outside a scope, returns the latest values.</summary>
+    /// <summary>
+    /// Returns the current scope's snapshot of the provider's values. Outside a scope, returns the latest values.
+    /// </summary>
     public static ConfigurationSnapshot Pin(object provider, ConfigurationSnapshot latest) =>
         _current is not { } scope || (scope._pinned ??= []).TryAdd(provider, latest) ? latest : scope._pinned[provider];
 

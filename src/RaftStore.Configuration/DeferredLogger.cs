@@ -2,12 +2,17 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Buffers log messages until the host has a logger. The host loads its configuration before it sets up logging.</summary>
+/// <summary>
+/// Buffers log messages until the host has a logger. The host loads its configuration before it sets up logging.
+/// </summary>
 internal sealed class DeferredLogger : ILogger, ILoggerFactory
 {
     public const string Category = "RaftStore.Configuration";
 
-    /// <summary>The maximum number of buffered messages. The buffer is bounded, because it is never drained in a program without a host.</summary>
+    /// <summary>
+    /// The maximum number of buffered messages. The buffer is bounded, because it is never drained in a program without
+    /// a host.
+    /// </summary>
     private const int MaxWaiting = 100;
 
     private readonly Queue<Action<ILogger>> _waiting = [];
@@ -29,7 +34,13 @@ internal sealed class DeferredLogger : ILogger, ILoggerFactory
 
     public bool IsEnabled(LogLevel logLevel) => _target?.IsEnabled(logLevel) ?? logLevel >= LogLevel.Information;
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         lock (_waiting)
         {
@@ -49,9 +60,8 @@ internal sealed class DeferredLogger : ILogger, ILoggerFactory
 
     ILogger ILoggerFactory.CreateLogger(string categoryName) => this;
 
-    void ILoggerFactory.AddProvider(ILoggerProvider provider) => throw new NotSupportedException("Add providers to the host's logger factory.");
+    void ILoggerFactory.AddProvider(ILoggerProvider provider) =>
+        throw new NotSupportedException("Add providers to the host's logger factory.");
 
-    void IDisposable.Dispose()
-    {
-    }
+    void IDisposable.Dispose() { }
 }

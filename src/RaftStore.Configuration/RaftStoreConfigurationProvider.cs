@@ -6,9 +6,16 @@ using RaftStore.Client;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Watches a prefix with three loops. The first follows the store. The second replaces all values at once, and then runs the reload callbacks. The
-/// third saves the last good copy. A loop that is behind skips to the newest revision. Published values are never modified, so readers need no lock.</summary>
-[SuppressMessage("Usage", "VSTHRD002", Justification = "Load and Dispose are synchronous. What they wait for runs on the thread pool.")]
+/// <summary>
+/// Watches a prefix with three loops. The first follows the store. The second replaces all values at once, and then
+/// runs the reload callbacks. The third saves the last good copy. A loop that is behind skips to the newest revision.
+/// Published values are never modified, so readers need no lock.
+/// </summary>
+[SuppressMessage(
+    "Usage",
+    "VSTHRD002",
+    Justification = "Load and Dispose are synchronous. What they wait for runs on the thread pool."
+)]
 internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
     /// <summary>How long to wait before reconnecting to the store after the client reports a failure.</summary>
@@ -25,14 +32,21 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly ILogger _log;
     private readonly CancellationTokenSource _disposed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Channel<(StoreView View, ClusterPosition Cluster)> _unapplied = NewestOnly<(StoreView, ClusterPosition)>();
+    private readonly Channel<(StoreView View, ClusterPosition Cluster)> _unapplied = NewestOnly<(
+        StoreView,
+        ClusterPosition
+    )>();
     private readonly Channel<LoadedConfiguration> _unsaved = NewestOnly<LoadedConfiguration>();
     private readonly object _publishing = new();
 
     private volatile ConfigurationSnapshot _snapshot = ConfigurationSnapshot.Copy([]);
     private Task? _saving;
 
-    public RaftStoreConfigurationProvider(string prefix, RaftStoreConfigurationOptions options, RaftStoreClientOptions clientOptions)
+    public RaftStoreConfigurationProvider(
+        string prefix,
+        RaftStoreConfigurationOptions options,
+        RaftStoreClientOptions clientOptions
+    )
     {
         (_prefix, _isOptional, _clientOptions) = (prefix, options.Optional, clientOptions);
         _file = options.LastGoodCopyPath is { } path ? new ConfigurationCacheFile(path, prefix, clientOptions) : null;
@@ -46,9 +60,12 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     public override bool TryGet(string key, out string? value) => Snapshot.Values.TryGetValue(key, out value);
 
-    public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) => Snapshot.GetChildKeys(earlierKeys, parentPath);
+    public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
+        Snapshot.GetChildKeys(earlierKeys, parentPath);
 
-    /// <summary>Overrides a value in memory only, as .NET's file providers do. The next reload discards the override.</summary>
+    /// <summary>
+    /// Overrides a value in memory only, as .NET's file providers do. The next reload discards the override.
+    /// </summary>
     public override void Set(string key, string? value)
     {
         lock (_publishing)
@@ -57,7 +74,10 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
     }
 
-    /// <summary>Waits for the initial values. Calling this method again does nothing, because the watch keeps the values current.</summary>
+    /// <summary>
+    /// Waits for the initial values. Calling this method again does nothing, because the watch keeps the values
+    /// current.
+    /// </summary>
     public override void Load()
     {
         if (_saving is null)
@@ -70,7 +90,9 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         _loaded.Task.GetAwaiter().GetResult();
     }
 
-    /// <summary>Stops the loops. Waiting for the reload loop could deadlock, because a reload callback may call this method.</summary>
+    /// <summary>
+    /// Stops the loops. Waiting for the reload loop could deadlock, because a reload callback may call this method.
+    /// </summary>
     public void Dispose()
     {
         Stop();
@@ -79,9 +101,15 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     public override string ToString() => $"RaftStore '{_prefix}'";
 
-    private static Channel<T> NewestOnly<T>() => Channel.CreateBounded<T>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
+    private static Channel<T> NewestOnly<T>() =>
+        Channel.CreateBounded<T>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
-    private static string KindOf(Exception e) => e is RaftStoreException failure ? failure.IsTransient ? "outage" : failure.Code.ToString() : e.GetType().Name;
+    private static string KindOf(Exception e) =>
+        e is RaftStoreException failure
+            ? failure.IsTransient
+                ? "outage"
+                : failure.Code.ToString()
+            : e.GetType().Name;
 
     private void Stop()
     {
@@ -113,13 +141,18 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             if (TryStartWithoutStore(copy, e))
             {
                 // From here on, only the copy's cluster or a restore of it may replace the copy's values.
-                _clientOptions.LastSeenCluster = copy is { Values.Count: > 0 } ? copy.Cluster : _clientOptions.LastSeenCluster;
+                _clientOptions.LastSeenCluster = copy is { Values.Count: > 0 }
+                    ? copy.Cluster
+                    : _clientOptions.LastSeenCluster;
                 await FollowAsync(copy: null, KindOf(e)).ConfigureAwait(false);
             }
         }
     }
 
-    /// <summary>Follows the store until disposal. It uses one client, which refuses an unrelated cluster. Throws only while <see cref="Load"/> waits.</summary>
+    /// <summary>
+    /// Follows the store until disposal. It uses one client, which refuses an unrelated cluster. Throws only while
+    /// <see cref="Load"/> waits.
+    /// </summary>
     /// <param name="copy">The last good copy, if <see cref="Load"/> waits.</param>
     /// <param name="reported">The kind of failure that was logged last. A lasting failure is logged once.</param>
     private async Task FollowAsync(LoadedConfiguration? copy, string? reported)
@@ -147,7 +180,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
                     }
                 }
 
-                await Task.Delay(RetryDelay, _clientOptions.TimeProvider, _disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(RetryDelay, _clientOptions.TimeProvider, _disposed.Token)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
         finally
@@ -168,13 +202,20 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
 
         // At startup, another cluster may replace the copy, but not with nothing.
-        if (view.Count == 0 && copy is { Values.Count: > 0, Cluster: var old } && (old.ClusterId != cluster.ClusterId || old.Revision > cluster.Revision))
+        if (
+            view.Count == 0
+            && copy is { Values.Count: > 0, Cluster: var old }
+            && (old.ClusterId != cluster.ClusterId || old.Revision > cluster.Revision)
+        )
         {
-            throw new EmptyClusterException($"The cluster has no keys below '{_prefix}', and is not the one that the last good copy came from. Restore "
-                + "the cluster, or put the keys and restart the application. To start without values, delete the copy.");
+            throw new EmptyClusterException(
+                $"The cluster has no keys below '{_prefix}', and is not the one that the last good copy came from. Restore "
+                    + "the cluster, or put the keys and restart the application. To start without values, delete the copy."
+            );
         }
 
-        // Save the first copy synchronously, so that an unwritable path is noticed at startup and not during the next outage.
+        // Save the first copy synchronously, so that an unwritable path is noticed at startup and not during the next
+        // outage.
         LoadedConfiguration loaded = Apply(view, cluster, isStrict: !_isOptional);
         _file?.Save(loaded);
         _loaded.SetResult();
@@ -191,9 +232,12 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     /// <summary>Lets <see cref="Load"/> return with the copy or without values, or makes it throw.</summary>
     private bool TryStartWithoutStore(LoadedConfiguration? copy, Exception failure)
     {
-        string message = $"The configuration '{_prefix}' could not be loaded from RaftStore. {failure.Message.TrimEnd('.')}.";
-        string withReason = $"{message} {_file?.Problem ?? "To start while the store is down, set LastGoodCopyPath or Optional."}";
-        bool hasFallback = failure is RaftStoreException { IsTransient: true } or EmptyClusterException
+        string message =
+            $"The configuration '{_prefix}' could not be loaded from RaftStore. {failure.Message.TrimEnd('.')}.";
+        string withReason =
+            $"{message} {_file?.Problem ?? "To start while the store is down, set LastGoodCopyPath or Optional."}";
+        bool hasFallback =
+            failure is RaftStoreException { IsTransient: true } or EmptyClusterException
             || (copy is not null && failure is RaftStoreException { Code: RaftStoreErrorCode.WrongCluster });
         if (!hasFallback || (copy is null && !_isOptional))
         {
@@ -205,7 +249,11 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
         if (copy is null)
         {
-            ConfigurationLog.StartedEmpty(_log, _prefix, _file is null ? failure : new InvalidOperationException(withReason, failure));
+            ConfigurationLog.StartedEmpty(
+                _log,
+                _prefix,
+                _file is null ? failure : new InvalidOperationException(withReason, failure)
+            );
         }
         else
         {
@@ -218,7 +266,9 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     private async Task ReloadAsync()
     {
-        await foreach ((StoreView view, ClusterPosition cluster) in _unapplied.Reader.ReadAllAsync().ConfigureAwait(false))
+        await foreach (
+            (StoreView view, ClusterPosition cluster) in _unapplied.Reader.ReadAllAsync().ConfigureAwait(false)
+        )
         {
             try
             {
@@ -230,7 +280,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             }
             catch (Exception e)
             {
-                // A reload callback threw. The exception does not prevent other reload callbacks from running, and does not unregister any.
+                // A reload callback threw. The exception does not prevent other reload callbacks from running, and does
+                // not unregister any.
                 ConfigurationLog.CallbackFailed(_log, _prefix, view.Revision, e);
             }
         }

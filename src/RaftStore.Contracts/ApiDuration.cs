@@ -2,10 +2,15 @@ using System.Globalization;
 
 namespace RaftStore.Contracts;
 
-/// <summary>Durations in the API and on command lines: <c>^[0-9]+(ms|s|m|h)$</c>, such as <c>500ms</c> or <c>10m</c>.</summary>
+/// <summary>
+/// Durations in the API and on command lines: <c>^[0-9]+(ms|s|m|h)$</c>, such as <c>500ms</c> or <c>10m</c>.
+/// </summary>
 public static class ApiDuration
 {
-    /// <summary>About 3,000 years: a duration this long still fits in a <see cref="TimeSpan"/>, and can be added to any timestamp without overflow.</summary>
+    /// <summary>
+    /// About 3,000 years: a duration this long still fits in a <see cref="TimeSpan"/>, and can be added to any
+    /// timestamp without overflow.
+    /// </summary>
     private const long MaxMs = 100_000_000_000_000;
 
     /// <summary>Parses a duration.</summary>
@@ -13,13 +18,22 @@ public static class ApiDuration
     public static bool TryParse(ReadOnlySpan<char> text, out long milliseconds)
     {
         int digits = Math.Max(0, text.IndexOfAnyExceptInRange('0', '9'));
-        long unitMs = text[digits..] switch { "ms" => 1, "s" => 1000, "m" => 60_000, "h" => 3_600_000, _ => 0 };
+        long unitMs = text[digits..] switch
+        {
+            "ms" => 1,
+            "s" => 1000,
+            "m" => 60_000,
+            "h" => 3_600_000,
+            _ => 0,
+        };
         bool isValid = Digits.TryParse(text[..digits], out long count) && unitMs > 0 && count <= MaxMs / unitMs;
         milliseconds = isValid ? count * unitMs : 0;
         return isValid;
     }
 
-    /// <summary>Formats a duration in the largest unit that represents it exactly: 120,000 ms becomes <c>2m</c>.</summary>
+    /// <summary>
+    /// Formats a duration in the largest unit that represents it exactly: 120,000 ms becomes <c>2m</c>.
+    /// </summary>
     public static string Format(long milliseconds)
     {
         (long unitMs, string unit) = milliseconds switch
@@ -33,5 +47,6 @@ public static class ApiDuration
     }
 
     /// <summary>Formats a duration in whole milliseconds, rounded down.</summary>
-    public static string Format(TimeSpan duration) => string.Create(CultureInfo.InvariantCulture, $"{(long)duration.TotalMilliseconds}ms");
+    public static string Format(TimeSpan duration) =>
+        string.Create(CultureInfo.InvariantCulture, $"{(long)duration.TotalMilliseconds}ms");
 }

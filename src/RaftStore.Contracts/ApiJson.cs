@@ -3,13 +3,17 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Contracts;
 
-/// <summary>The generated serializers of all bodies. The serializers skip unknown fields, so that a client can read the responses of a newer server.</summary>
+/// <summary>
+/// The generated serializers of all bodies. The serializers skip unknown fields, so that a client can read the
+/// responses of a newer server.
+/// </summary>
 /// <remarks>The cluster's settings are a dictionary: sizes and counts are numbers, durations are strings.</remarks>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     GenerationMode = JsonSourceGenerationMode.Metadata,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true
+)]
 [JsonSerializable(typeof(Dictionary<string, JsonElement>), TypeInfoPropertyName = "Settings")]
 [JsonSerializable(typeof(ErrorLine))]
 [JsonSerializable(typeof(PutKeyResponse))]

@@ -4,16 +4,17 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Contracts;
 
-/// <summary>A point in the store's history: a revision (<c>42</c>), an age (<c>10m</c>, <c>1h30m</c>), or an RFC 3339 time (<c>2026-03-01T12:00:00Z</c>).
-/// Exactly one of the three properties is set.</summary>
+/// <summary>
+/// A point in the store's history: a revision (<c>42</c>), an age (<c>10m</c>, <c>1h30m</c>), or an RFC 3339 time
+/// (<c>2026-03-01T12:00:00Z</c>). Exactly one of the three properties is set.
+/// </summary>
 public sealed partial record Moment
 {
     /// <summary>What <see cref="TryParse"/> accepts, as the end of an error message.</summary>
-    public const string Syntax = "a revision (42), an age (90s, 10m, 2h or 7d), or a time with its zone (2026-03-01T12:00:00Z)";
+    public const string Syntax =
+        "a revision (42), an age (90s, 10m, 2h or 7d), or a time with its zone (2026-03-01T12:00:00Z)";
 
-    private Moment()
-    {
-    }
+    private Moment() { }
 
     /// <summary>The revision, or null.</summary>
     public long? Revision { get; private init; }
@@ -43,7 +44,10 @@ public sealed partial record Moment
     /// <summary>The state at a time, to the millisecond.</summary>
     public static Moment FromTime(DateTimeOffset time) => new() { Time = time };
 
-    /// <summary>Parses a moment; see <see cref="Syntax"/>. A time without a zone is refused, because the client's and the server's zones may differ.</summary>
+    /// <summary>
+    /// Parses a moment; see <see cref="Syntax"/>. A time without a zone is refused, because the client's and the
+    /// server's zones may differ.
+    /// </summary>
     public static bool TryParse(string? text, [NotNullWhen(true)] out Moment? moment)
     {
         text ??= "";
@@ -57,21 +61,36 @@ public sealed partial record Moment
         }
         else
         {
-            moment = Rfc3339().IsMatch(text) && DateTimeOffset.TryParse(text.ToUpperInvariant(), CultureInfo.InvariantCulture, out DateTimeOffset time)
-                ? FromTime(time) : null;
+            moment =
+                Rfc3339().IsMatch(text)
+                && DateTimeOffset.TryParse(
+                    text.ToUpperInvariant(),
+                    CultureInfo.InvariantCulture,
+                    out DateTimeOffset time
+                )
+                    ? FromTime(time)
+                    : null;
         }
 
         return moment is not null;
     }
 
     /// <summary>Formats a time as the API does: in UTC, with milliseconds.</summary>
-    public static string Format(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+    public static string Format(DateTimeOffset time) =>
+        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
 
-    /// <summary>Replaces an age by the time that it means now. An age beyond 1970 means 1970. Any other moment is returned as it is.</summary>
-    public Moment Fix(DateTimeOffset now) => Age is not { } age ? this : FromTime(age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch);
+    /// <summary>
+    /// Replaces an age by the time that it means now. An age beyond 1970 means 1970. Any other moment is returned as it
+    /// is.
+    /// </summary>
+    public Moment Fix(DateTimeOffset now) =>
+        Age is not { } age
+            ? this
+            : FromTime(age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch);
 
     /// <summary>The text that <see cref="TryParse"/> reads.</summary>
-    public override string ToString() => Revision?.ToString(CultureInfo.InvariantCulture)
+    public override string ToString() =>
+        Revision?.ToString(CultureInfo.InvariantCulture)
         ?? (Age is { } age ? ApiDuration.Format((long)age.TotalMilliseconds) : Format(Time!.Value));
 
     /// <summary>Adds up the parts of an age such as <c>1h30m</c>; null if the text is something else.</summary>
@@ -81,7 +100,10 @@ public sealed partial record Moment
         foreach (string part in AgeParts().Match(text).Groups["part"].Captures.Select(capture => capture.Value))
         {
             (string duration, int factor) = part is [.. var days, 'd'] ? (days + "h", 24) : (part, 1);
-            if (!ApiDuration.TryParse(duration, out long ms) || (totalMs += ms * factor) >= TimeSpan.MaxValue.TotalMilliseconds)
+            if (
+                !ApiDuration.TryParse(duration, out long ms)
+                || (totalMs += ms * factor) >= TimeSpan.MaxValue.TotalMilliseconds
+            )
             {
                 return null;
             }
@@ -93,6 +115,8 @@ public sealed partial record Moment
     [GeneratedRegex(@"\A(?<part>[0-9]+(?:ms|s|m|h|d)){1,5}\z")]
     private static partial Regex AgeParts();
 
-    [GeneratedRegex(@"\A[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?([Zz]|[+-][0-9]{2}:[0-9]{2})\z")]
+    [GeneratedRegex(
+        @"\A[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?([Zz]|[+-][0-9]{2}:[0-9]{2})\z"
+    )]
     private static partial Regex Rfc3339();
 }

@@ -1,7 +1,9 @@
 namespace RaftStore.Contracts;
 
-/// <summary>A stream that has no length and cannot seek, such as a connection or a pipe. It refuses the reads and writes that a subclass does not
-/// override.</summary>
+/// <summary>
+/// A stream that has no length and cannot seek, such as a connection or a pipe. It refuses the reads and writes that a
+/// subclass does not override.
+/// </summary>
 /// <param name="access">Whether the subclass reads, writes, or does both.</param>
 public abstract class SequentialStream(FileAccess access) : Stream
 {
@@ -35,7 +37,8 @@ public abstract class SequentialStream(FileAccess access) : Stream
         ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
     /// <inheritdoc/>
-    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) => throw new NotSupportedException();
+    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException();
 
     /// <inheritdoc/>
     public override void Write(ReadOnlySpan<byte> buffer) => throw new NotSupportedException();
@@ -44,9 +47,7 @@ public abstract class SequentialStream(FileAccess access) : Stream
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
     /// <inheritdoc/>
-    public override void Flush()
-    {
-    }
+    public override void Flush() { }
 
     /// <inheritdoc/>
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();

@@ -3,18 +3,27 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Contracts;
 
-/// <summary>The body of <c>POST /v1/txn</c>. The limits are 128 operations per branch, and 512 comparisons and operations in total.</summary>
+/// <summary>
+/// The body of <c>POST /v1/txn</c>. The limits are 128 operations per branch, and 512 comparisons and operations in
+/// total.
+/// </summary>
 /// <param name="Compare">Conditions on the state before the transaction.</param>
 /// <param name="Success">The operations to run if all conditions hold.</param>
 /// <param name="Failure">The operations to run if a condition does not hold.</param>
-/// <param name="Encoding">Set to <c>utf8</c> if keys and values are plain strings; omit for base64. A nested transaction cannot set the encoding.</param>
+/// <param name="Encoding">
+/// Set to <c>utf8</c> if keys and values are plain strings; omit for base64. A nested transaction cannot set the
+/// encoding.
+/// </param>
 public sealed record TransactionRequest(
     IReadOnlyList<TransactionCompare>? Compare = null,
     IReadOnlyList<TransactionOperation>? Success = null,
     IReadOnlyList<TransactionOperation>? Failure = null,
-    string? Encoding = null);
+    string? Encoding = null
+);
 
-/// <summary>Selects keys in one of three ways: by <c>key</c>, by <c>prefix</c>, or by <c>start</c> and <c>end</c>.</summary>
+/// <summary>
+/// Selects keys in one of three ways: by <c>key</c>, by <c>prefix</c>, or by <c>start</c> and <c>end</c>.
+/// </summary>
 public abstract record KeySelector
 {
     /// <summary>One key.</summary>
@@ -34,21 +43,40 @@ public abstract record KeySelector
     public ReadOnlyMemory<byte>? End { get; init; }
 }
 
-/// <summary>A condition that must hold for every selected key. If the range is empty, the condition is evaluated as for a missing key.</summary>
-/// <param name="Target">The field to compare: <c>version</c>, <c>createRevision</c>, <c>modRevision</c>, <c>value</c>, <c>lease</c> or <c>exists</c>.</param>
+/// <summary>
+/// A condition that must hold for every selected key. If the range is empty, the condition is evaluated as for a
+/// missing key.
+/// </summary>
+/// <param name="Target">
+/// The field to compare: <c>version</c>, <c>createRevision</c>, <c>modRevision</c>, <c>value</c>, <c>lease</c> or
+/// <c>exists</c>.
+/// </param>
 /// <param name="Op">The operator: <c>=</c>, <c>!=</c>, <c>&lt;</c> or <c>&gt;</c>.</param>
-/// <param name="Value">The value to compare with. The JSON type depends on the target: a string for <c>value</c> and <c>lease</c>, a Boolean for <c>exists</c>,
-/// and a number for all others.</param>
+/// <param name="Value">
+/// The value to compare with. The JSON type depends on the target: a string for <c>value</c> and <c>lease</c>, a
+/// Boolean for <c>exists</c>, and a number for all others.
+/// </param>
 public sealed record TransactionCompare(string Target, string Op, JsonElement Value) : KeySelector;
 
 /// <summary>One operation of a transaction: exactly one put, delete, get or nested transaction.</summary>
-public sealed record TransactionOperation(PutOperation? Put = null, DeleteOperation? Delete = null, GetOperation? Get = null, TransactionRequest? Txn = null);
+public sealed record TransactionOperation(
+    PutOperation? Put = null,
+    DeleteOperation? Delete = null,
+    GetOperation? Get = null,
+    TransactionRequest? Txn = null
+);
 
 /// <summary>Writes one key.</summary>
 /// <param name="Prev">True to return the replaced item.</param>
 /// <param name="Ttl">A duration of at least <c>1s</c>, after which the key is deleted.</param>
 /// <param name="Lease">The id of the key's lease. Cannot be combined with <paramref name="Ttl"/>.</param>
-public sealed record PutOperation(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool Prev = false, string? Ttl = null, string? Lease = null);
+public sealed record PutOperation(
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte> Value,
+    bool Prev = false,
+    string? Ttl = null,
+    string? Lease = null
+);
 
 /// <summary>Deletes the selected keys. A range must have at least one non-empty bound.</summary>
 /// <param name="Prev">True to return the deleted items.</param>
@@ -58,16 +86,24 @@ public sealed record DeleteOperation(bool Prev = false) : KeySelector;
 /// <param name="Limit">The maximum number of items to return, at least 1; absent for no limit.</param>
 public sealed record GetOperation(int? Limit = null) : KeySelector;
 
-/// <summary>The part of a <see cref="TransactionResponse"/> that does not depend on the encoding of the items.</summary>
+/// <summary>
+/// The part of a <see cref="TransactionResponse"/> that does not depend on the encoding of the items.
+/// </summary>
 /// <param name="Succeeded">True if all conditions held.</param>
 public record TransactionSummary(bool Succeeded);
 
 /// <summary>The response to <c>POST /v1/txn</c>.</summary>
-/// <param name="Revision">The store's revision afterwards. A transaction that changes nothing does not advance the revision.</param>
+/// <param name="Revision">
+/// The store's revision afterwards. A transaction that changes nothing does not advance the revision.
+/// </param>
 /// <param name="Responses">One response for each operation of the branch that ran, in the same order.</param>
 /// <param name="Explain">With <c>explain=true</c>: the first condition that did not hold.</param>
-public sealed record TransactionResponse(bool Succeeded, long Revision, IReadOnlyList<OperationResponse> Responses, FailedCompare? Explain = null)
-    : TransactionSummary(Succeeded);
+public sealed record TransactionResponse(
+    bool Succeeded,
+    long Revision,
+    IReadOnlyList<OperationResponse> Responses,
+    FailedCompare? Explain = null
+) : TransactionSummary(Succeeded);
 
 /// <summary>A condition that did not hold.</summary>
 /// <param name="Compare">The condition's index in the request, counted from 0.</param>
@@ -76,7 +112,11 @@ public sealed record FailedCompare(int Compare, KvItem? Saw = null);
 
 /// <summary>The result of one operation. Only one field is set: the field that matches the kind of operation.</summary>
 public sealed record OperationResponse(
-    PutOperationResponse? Put = null, DeleteOperationResponse? Delete = null, GetOperationResponse? Get = null, TransactionResponse? Txn = null);
+    PutOperationResponse? Put = null,
+    DeleteOperationResponse? Delete = null,
+    GetOperationResponse? Get = null,
+    TransactionResponse? Txn = null
+);
 
 /// <summary>The key's new version and, if requested, the item that a put replaced.</summary>
 public sealed record PutOperationResponse(long Version, KvItem? Prev = null);

@@ -8,10 +8,16 @@ using RaftStore.Client;
 namespace RaftStore.DataProtection;
 
 /// <summary>Loads the key ring under a lock, before the host's other services start.</summary>
-/// <remarks>Without the lock, instances that start together on an empty key ring would each create a key, and could reject each other's cookies for up to a
-/// day. Data Protection does reload the key ring when it sees an unknown key, but only in the first two minutes after startup.</remarks>
-internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> options, IDataProtectionProvider protection, ILogger<KeyRingInitializer> log)
-    : IHostedLifecycleService
+/// <remarks>
+/// Without the lock, instances that start together on an empty key ring would each create a key, and could reject each
+/// other's cookies for up to a day. Data Protection does reload the key ring when it sees an unknown key, but only in
+/// the first two minutes after startup.
+/// </remarks>
+internal sealed partial class KeyRingInitializer(
+    IOptions<KeyManagementOptions> options,
+    IDataProtectionProvider protection,
+    ILogger<KeyRingInitializer> log
+) : IHostedLifecycleService
 {
     /// <summary>How long to wait for the lock. The lock expires within 10 seconds if its holder dies.</summary>
     private static readonly TimeSpan LockWait = TimeSpan.FromSeconds(12);
@@ -30,12 +36,17 @@ internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> 
             await using (held.ConfigureAwait(false))
             {
                 // Calling Protect loads the key ring, and creates a key if the ring has no valid key.
-                await Task.Run(() => protection.CreateProtector(nameof(KeyRingInitializer)).Protect([]), cancellationToken).ConfigureAwait(false);
+                await Task.Run(
+                        () => protection.CreateProtector(nameof(KeyRingInitializer)).Protect([]),
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false);
             }
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            // Let the host start anyway, as other key repositories do. Data Protection tries to load the ring again on each use.
+            // Let the host start anyway, as other key repositories do. Data Protection tries to load the ring again on
+            // each use.
             NotLoaded(log, e);
         }
     }
@@ -50,6 +61,10 @@ internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> 
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    [LoggerMessage(300, LogLevel.Warning, "The Data Protection key ring could not be loaded from RaftStore at startup. It is loaded at its first use.")]
+    [LoggerMessage(
+        300,
+        LogLevel.Warning,
+        "The Data Protection key ring could not be loaded from RaftStore at startup. It is loaded at its first use."
+    )]
     private static partial void NotLoaded(ILogger log, Exception exception);
 }

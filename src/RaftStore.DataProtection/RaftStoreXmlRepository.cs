@@ -8,9 +8,16 @@ using RaftStore.Client;
 
 namespace RaftStore.DataProtection;
 
-/// <summary>Stores each XML element under the key <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes elements with the same name.
-/// Storing an element twice writes the same key, which matters because a duplicate element would break the whole key ring.</summary>
-[SuppressMessage("Usage", "VSTHRD002", Justification = "The interface is synchronous, and the client never uses the caller's synchronization context.")]
+/// <summary>
+/// Stores each XML element under the key <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes
+/// elements with the same name. Storing an element twice writes the same key, which matters because a duplicate element
+/// would break the whole key ring.
+/// </summary>
+[SuppressMessage(
+    "Usage",
+    "VSTHRD002",
+    Justification = "The interface is synchronous, and the client never uses the caller's synchronization context."
+)]
 internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string prefix)
 #if NET9_0_OR_GREATER
     : IDeletableXmlRepository
@@ -18,8 +25,10 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     : IXmlRepository
 #endif
 {
-    /// <summary>The maximum length of an element's friendly name; longer names are truncated. The names that Data Protection generates have about 50
-    /// characters.</summary>
+    /// <summary>
+    /// The maximum length of an element's friendly name; longer names are truncated. The names that Data Protection
+    /// generates have about 50 characters.
+    /// </summary>
     private const int MaxNameLength = 100;
 
     private const int HashBytes = 16;
@@ -30,8 +39,13 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     {
         ArgumentNullException.ThrowIfNull(element);
         byte[] xml = Serialize(element);
-        string name = string.Concat((friendlyName ?? "").Take(MaxNameLength).Select(letter => char.IsAsciiLetterOrDigit(letter) ? letter : '-'));
-        client.PutAsync($"{prefix}{name}.{Convert.ToHexString(SHA256.HashData(xml), 0, HashBytes)}", xml).GetAwaiter().GetResult();
+        string name = string.Concat(
+            (friendlyName ?? "").Take(MaxNameLength).Select(letter => char.IsAsciiLetterOrDigit(letter) ? letter : '-')
+        );
+        client
+            .PutAsync($"{prefix}{name}.{Convert.ToHexString(SHA256.HashData(xml), 0, HashBytes)}", xml)
+            .GetAwaiter()
+            .GetResult();
     }
 
     /// <summary>Takes the lock that instances hold while they first load the key ring.</summary>
@@ -43,13 +57,22 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     }
 
     private IEnumerable<StoreEntry> List() =>
-        client.ListAsync(prefix).GetAwaiter().GetResult().Entries.Where(entry => entry.Key.ToString().IndexOf('/', prefix.Length) < 0);
+        client
+            .ListAsync(prefix)
+            .GetAwaiter()
+            .GetResult()
+            .Entries.Where(entry => entry.Key.ToString().IndexOf('/', prefix.Length) < 0);
 
     private static byte[] Serialize(XElement element)
     {
         // Unlike XElement.ToString, this writer keeps carriage returns in text, such as the reason for a revocation.
         StringBuilder xml = new();
-        using (XmlWriter writer = XmlWriter.Create(xml, new XmlWriterSettings { OmitXmlDeclaration = true, NewLineHandling = NewLineHandling.Entitize }))
+        using (
+            XmlWriter writer = XmlWriter.Create(
+                xml,
+                new XmlWriterSettings { OmitXmlDeclaration = true, NewLineHandling = NewLineHandling.Entitize }
+            )
+        )
         {
             element.WriteTo(writer);
         }
@@ -68,13 +91,18 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
         }
         catch (XmlException e)
         {
-            throw new InvalidOperationException($"The key '{entry.Key}' in the Data Protection key ring is not XML. Restore or delete it.", e);
+            throw new InvalidOperationException(
+                $"The key '{entry.Key}' in the Data Protection key ring is not XML. Restore or delete it.",
+                e
+            );
         }
     }
 
 #if NET9_0_OR_GREATER
-    /// <summary>Deletes in the caller's order, and stops at the first failure. Deleting in the caller's order ensures that a revocation is never deleted before
-    /// the revoked key.</summary>
+    /// <summary>
+    /// Deletes in the caller's order, and stops at the first failure. Deleting in the caller's order ensures that a
+    /// revocation is never deleted before the revoked key.
+    /// </summary>
     /// <returns>False if an element was changed meanwhile.</returns>
     /// <exception cref="RaftStoreException">A request failed.</exception>
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
@@ -82,13 +110,21 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
         ArgumentNullException.ThrowIfNull(chooseElements);
         DeletableKeyElement[] candidates = [.. List().Select(entry => new DeletableKeyElement(entry))];
         chooseElements(candidates);
-        return candidates.Where(candidate => candidate.DeletionOrder is not null).OrderBy(candidate => candidate.DeletionOrder).All(candidate =>
-        {
-            DeleteOptions ifUnchanged = new() { Condition = WriteCondition.IfRevision(candidate.Entry.ModRevision) };
+        return candidates
+            .Where(candidate => candidate.DeletionOrder is not null)
+            .OrderBy(candidate => candidate.DeletionOrder)
+            .All(candidate =>
+            {
+                DeleteOptions ifUnchanged = new()
+                {
+                    Condition = WriteCondition.IfRevision(candidate.Entry.ModRevision),
+                };
 
-            // Revision 0 means that another instance has deleted the element.
-            return client.DeleteAsync(candidate.Entry.Key, ifUnchanged).GetAwaiter().GetResult() is { Applied: true } or { CurrentModRevision: 0 };
-        });
+                // Revision 0 means that another instance has deleted the element.
+                return client.DeleteAsync(candidate.Entry.Key, ifUnchanged).GetAwaiter().GetResult()
+                    is { Applied: true }
+                        or { CurrentModRevision: 0 };
+            });
     }
 
     private sealed class DeletableKeyElement(StoreEntry entry) : IDeletableElement

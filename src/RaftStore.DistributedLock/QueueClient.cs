@@ -5,24 +5,38 @@ using RaftStore.Client;
 namespace RaftStore.DistributedLock;
 
 /// <summary>Joins the queues of semaphores and reader-writer locks (ADR 47). Thread-safe.</summary>
-/// <remarks>A caller takes a lock with a unique name below the queue's prefix. That lock's key is the caller's key in the queue, so one write joins the queue,
-/// and gives the caller a lease that the client renews, and a fence.</remarks>
+/// <remarks>
+/// A caller takes a lock with a unique name below the queue's prefix. That lock's key is the caller's key in the queue,
+/// so one write joins the queue, and gives the caller a lease that the client renews, and a fence.
+/// </remarks>
 /// <param name="scheduler">Resumes the waiters. The simulator passes its own.</param>
 /// <param name="newId">Returns a name that no other caller has. The simulator passes its own.</param>
-internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, TimeProvider clock, TaskScheduler scheduler, Func<string> newId)
+internal sealed class QueueClient(
+    IRaftStoreClient client,
+    LockOptions options,
+    TimeProvider clock,
+    TaskScheduler scheduler,
+    Func<string> newId
+)
 {
-    /// <summary>How long a caller that gives up waits for its key to be deleted. A slower deletion continues in the background.</summary>
+    /// <summary>
+    /// How long a caller that gives up waits for its key to be deleted. A slower deletion continues in the background.
+    /// </summary>
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromMilliseconds(500);
 
     private readonly QueueWatcher _watcher = new(client, clock, scheduler);
 
     public QueueClient(IRaftStoreClient client, LockOptions options, TimeProvider clock)
-        : this(client, options, clock, TaskScheduler.Default, () => RandomNumberGenerator.GetHexString(16, lowercase: true))
-    {
-    }
+        : this(client, options, clock, TaskScheduler.Default, () =>
+            RandomNumberGenerator.GetHexString(16, lowercase: true)
+        ) { }
 
-    /// <summary>Waits until the caller is admitted. A waiter whose claim is lost joins the queue again, at the end.</summary>
-    /// <param name="timeout">Limits only the wait for other callers or for the cluster, so even the shortest timeout acquires what is free.</param>
+    /// <summary>
+    /// Waits until the caller is admitted. A waiter whose claim is lost joins the queue again, at the end.
+    /// </summary>
+    /// <param name="timeout">
+    /// Limits only the wait for other callers or for the cluster, so even the shortest timeout acquires what is free.
+    /// </param>
     /// <returns>Null if the timeout passed.</returns>
     public async Task<QueueTicket?> TryAcquireAsync(QueueRule rule, TimeSpan timeout, CancellationToken caller)
     {
@@ -33,8 +47,9 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
             caller.ThrowIfCancellationRequested();
             try
             {
-                // A caller that does not wait is refused only by this read. If it loses a race for the last slot, its own key may make another caller
-                // give up. So it reads again after leaving, and takes a slot that has become free.
+                // A caller that does not wait is refused only by this read. If it loses a race for the last slot, its
+                // own key may make another caller give up. So it reads again after leaving, and takes a slot that has
+                // become free.
                 if (!waits && await client.CountAsync(rule.Conflicts, caller).ConfigureAwait(false) >= rule.Limit)
                 {
                     return null;
@@ -45,7 +60,8 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
                     return ticket;
                 }
             }
-            catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted || (e.IsTransient && !expiry.IsCancellationRequested))
+            catch (RaftStoreException e)
+                when (e.Code == RaftStoreErrorCode.Compacted || (e.IsTransient && !expiry.IsCancellationRequested))
             {
                 // The caller has left the queue, and joins it again.
             }
@@ -56,15 +72,23 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
                 return null;
             }
 
-            await Task.Delay(waits ? QueueWatcher.RetryDelay : TimeSpan.Zero, clock, CancellationToken.None).ConfigureAwait(false);
+            await Task.Delay(waits ? QueueWatcher.RetryDelay : TimeSpan.Zero, clock, CancellationToken.None)
+                .ConfigureAwait(false);
         }
     }
 
-    /// <summary>Adds a writer's key to the claim of an upgradeable read lock, and waits for the readers ahead of it.</summary>
-    /// <remarks>Waiting writers are behind the upgradeable reader, and so are the readers that wait for them. Waiting for those readers would deadlock, so
-    /// the upgrade takes the position of the first waiting writer. No reader behind that position has been admitted.</remarks>
+    /// <summary>
+    /// Adds a writer's key to the claim of an upgradeable read lock, and waits for the readers ahead of it.
+    /// </summary>
+    /// <remarks>
+    /// Waiting writers are behind the upgradeable reader, and so are the readers that wait for them. Waiting for those
+    /// readers would deadlock, so the upgrade takes the position of the first waiting writer. No reader behind that
+    /// position has been admitted.
+    /// </remarks>
     /// <returns>False if the timeout passed. The read lock is still held.</returns>
-    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.FenceFailed"/>: the read lock is lost.</exception>
+    /// <exception cref="RaftStoreException">
+    /// <see cref="RaftStoreErrorCode.FenceFailed"/>: the read lock is lost.
+    /// </exception>
     public async Task<bool> TryUpgradeAsync(string queue, ILockHandle claim, TimeSpan timeout, CancellationToken caller)
     {
         using CancellationTokenSource expiry = new(timeout, clock);
@@ -81,7 +105,12 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         }
     }
 
-    private async Task<bool> JoinAsWriterAsync(string queue, ILockHandle claim, CancellationToken expiry, CancellationToken caller)
+    private async Task<bool> JoinAsWriterAsync(
+        string queue,
+        ILockHandle claim,
+        CancellationToken expiry,
+        CancellationToken caller
+    )
     {
         QueueRule rule = QueueRule.Upgrade(queue);
         QueueRule reader = QueueRule.Read(queue);
@@ -92,7 +121,9 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         {
             while (true)
             {
-                IReadOnlyList<StoreEntry> entries = (await client.ListAsync(queue, caller).ConfigureAwait(false)).Entries;
+                IReadOnlyList<StoreEntry> entries = (
+                    await client.ListAsync(queue, caller).ConfigureAwait(false)
+                ).Entries;
                 StoreEntry? writer = entries.Where(reader.ConflictsWith).MinBy(QueueRule.PositionOf);
                 long position = writer is null ? long.MaxValue : QueueRule.PositionOf(writer);
                 bool isFree = !entries.Any(entry => rule.IsAhead(entry, position));
@@ -102,15 +133,19 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
                 }
 
                 // The conditions keep both the position and isFree true until the put.
-                TxnBuilder txn = writer is not null ? client.Txn().IfExists(writer.Key)
-                    : isFree ? client.Txn().IfAbsent(reader.Conflicts).IfAbsent(rule.Conflicts) : client.Txn().IfAbsent(reader.Conflicts);
+                TxnBuilder txn =
+                    writer is not null ? client.Txn().IfExists(writer.Key)
+                    : isFree ? client.Txn().IfAbsent(reader.Conflicts).IfAbsent(rule.Conflicts)
+                    : client.Txn().IfAbsent(reader.Conflicts);
                 ByteSequence value = writer is null ? "" : position.ToString(CultureInfo.InvariantCulture);
 
                 // The put is never cancelled, or it could arrive after the deletion that undoes it.
                 put = txn.Fenced(claim).Put(key, value, lease: claim.Lease).CommitAsync(CancellationToken.None);
                 if (await put.WaitAsync(caller).ConfigureAwait(false) is { Succeeded: true } joined)
                 {
-                    bool isAdmitted = isFree || await WaitAsync(rule, key, joined.Revision, claim, expiry, caller).ConfigureAwait(false);
+                    bool isAdmitted =
+                        isFree
+                        || await WaitAsync(rule, key, joined.Revision, claim, expiry, caller).ConfigureAwait(false);
                     isUpgraded = isAdmitted && !claim.Lost.IsCancellationRequested;
                     bool hasTimedOut = expiry.IsCancellationRequested && !claim.Lost.IsCancellationRequested;
                     return isUpgraded || hasTimedOut ? isUpgraded : throw ReadLockLost();
@@ -127,13 +162,19 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
     }
 
     private static RaftStoreException ReadLockLost() =>
-        new(RaftStoreErrorCode.FenceFailed, WriteOutcome.NotApplied, "The read lock was lost during its upgrade. Dispose of it, and acquire it again.");
+        new(
+            RaftStoreErrorCode.FenceFailed,
+            WriteOutcome.NotApplied,
+            "The read lock was lost during its upgrade. Dispose of it, and acquire it again."
+        );
 
     /// <returns>Null if the caller was not admitted, and has left the queue.</returns>
     private async Task<QueueTicket?> JoinAsync(QueueRule rule, CancellationToken expiry, CancellationToken caller)
     {
         string name = rule.KeyPrefix + newId();
-        ILockHandle? claim = await client.Locks.TryAcquireAsync(name, TimeSpan.Zero, options, caller).ConfigureAwait(false);
+        ILockHandle? claim = await client
+            .Locks.TryAcquireAsync(name, TimeSpan.Zero, options, caller)
+            .ConfigureAwait(false);
         if (claim is null)
         {
             return null;
@@ -146,7 +187,8 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
             long position = claim.Fence.Token;
             string key = string.Create(CultureInfo.InvariantCulture, $"{name}/{claim.Lease:x}");
             bool isFree = await IsFreeAsync(rule, key, position, caller).ConfigureAwait(false);
-            bool isAdmitted = isFree || await WaitAsync(rule, key, position, claim, expiry, caller).ConfigureAwait(false);
+            bool isAdmitted =
+                isFree || await WaitAsync(rule, key, position, claim, expiry, caller).ConfigureAwait(false);
             if (isAdmitted && !claim.Lost.IsCancellationRequested)
             {
                 ticket = new QueueTicket(claim, position);
@@ -167,19 +209,29 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
     {
         try
         {
-            long ahead = await client.CountAsync(rule.Conflicts, new ListOptions { Revision = position - 1 }, caller).ConfigureAwait(false);
+            long ahead = await client
+                .CountAsync(rule.Conflicts, new ListOptions { Revision = position - 1 }, caller)
+                .ConfigureAwait(false);
             return ahead < rule.Limit;
         }
         catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
         {
             // The present keys tell the same, unless the caller's own is gone, as after a restore.
             ListResult queue = await client.ListAsync(rule.Queue, caller).ConfigureAwait(false);
-            return queue.Entries.Any(entry => entry.Key == key) && queue.Entries.Count(entry => rule.IsAhead(entry, position)) < rule.Limit;
+            return queue.Entries.Any(entry => entry.Key == key)
+                && queue.Entries.Count(entry => rule.IsAhead(entry, position)) < rule.Limit;
         }
     }
 
     /// <returns>False if the timeout passed, or the claim or the key is lost.</returns>
-    private async Task<bool> WaitAsync(QueueRule rule, string key, long revision, ILockHandle claim, CancellationToken expiry, CancellationToken caller)
+    private async Task<bool> WaitAsync(
+        QueueRule rule,
+        string key,
+        long revision,
+        ILockHandle claim,
+        CancellationToken expiry,
+        CancellationToken caller
+    )
     {
         using CancellationTokenSource any = CancellationTokenSource.CreateLinkedTokenSource(caller, expiry, claim.Lost);
         bool isAdmitted = await _watcher.WaitAsync(rule, key, revision, any.Token).ConfigureAwait(false);
@@ -187,7 +239,10 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         return isAdmitted;
     }
 
-    /// <summary>Deletes the key of a failed upgrade. The key blocks readers, so this retries until it succeeds or the key's lease ends.</summary>
+    /// <summary>
+    /// Deletes the key of a failed upgrade. The key blocks readers, so this retries until it succeeds or the key's
+    /// lease ends.
+    /// </summary>
     private async Task WithdrawAsync(string key, Task put, CancellationToken lost)
     {
         await put.WaitAsync(lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -205,7 +260,8 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         }
     }
 
-    private async Task LeaveAsync(Task cleanup) => await cleanup.WaitAsync(LeaveTimeout, clock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    private async Task LeaveAsync(Task cleanup) =>
+        await cleanup.WaitAsync(LeaveTimeout, clock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }
 
 /// <summary>A caller that was admitted.</summary>

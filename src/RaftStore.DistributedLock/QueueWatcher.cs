@@ -2,11 +2,17 @@ using RaftStore.Client;
 
 namespace RaftStore.DistributedLock;
 
-/// <summary>Tells waiters when they are admitted. All waiters of a queue share one watch, so a release causes no request. Thread-safe.</summary>
+/// <summary>
+/// Tells waiters when they are admitted. All waiters of a queue share one watch, so a release causes no request.
+/// Thread-safe.
+/// </summary>
 /// <param name="scheduler">Resumes the waiters, so that their code cannot block a watch.</param>
 internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, TaskScheduler scheduler)
 {
-    /// <summary>The pause before a failed request is repeated. It is short, because the client has already retried the request until its timeout.</summary>
+    /// <summary>
+    /// The pause before a failed request is repeated. It is short, because the client has already retried the request
+    /// until its timeout.
+    /// </summary>
     public static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly object _gate = new();
@@ -16,7 +22,12 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
     /// <param name="revision">The revision that created the key.</param>
     /// <returns>False if the key was deleted, or the wait was cancelled.</returns>
     /// <exception cref="RaftStoreException">The queue may not be read.</exception>
-    public async Task<bool> WaitAsync(QueueRule rule, ByteSequence key, long revision, CancellationToken cancellationToken)
+    public async Task<bool> WaitAsync(
+        QueueRule rule,
+        ByteSequence key,
+        long revision,
+        CancellationToken cancellationToken
+    )
     {
         if (cancellationToken.IsCancellationRequested)
         {
@@ -73,7 +84,8 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         watch.Stop.Cancel();
     }
 
-    private bool TryForget(string queue, QueueWatch watch) => _watches.GetValueOrDefault(queue) == watch && _watches.Remove(queue);
+    private bool TryForget(string queue, QueueWatch watch) =>
+        _watches.GetValueOrDefault(queue) == watch && _watches.Remove(queue);
 
     private async Task FollowAsync(string queue, QueueWatch watch)
     {
@@ -81,7 +93,9 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         {
             try
             {
-                await foreach (StoreView view in client.FollowAsync(KeyRange.Prefix(queue), watch.Stop.Token).ConfigureAwait(false))
+                await foreach (
+                    StoreView view in client.FollowAsync(KeyRange.Prefix(queue), watch.Stop.Token).ConfigureAwait(false)
+                )
                 {
                     lock (_gate)
                     {
@@ -119,7 +133,8 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         return true;
     }
 
-    private void Schedule(Action resume) => _ = Task.Factory.StartNew(resume, CancellationToken.None, TaskCreationOptions.HideScheduler, scheduler);
+    private void Schedule(Action resume) =>
+        _ = Task.Factory.StartNew(resume, CancellationToken.None, TaskCreationOptions.HideScheduler, scheduler);
 
     private sealed class QueueWatch
     {
@@ -131,7 +146,9 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         public StoreView? View { get; set; }
     }
 
-    /// <summary>Counts the keys ahead of one key: once from a whole view, and then from the changes of each later view.</summary>
+    /// <summary>
+    /// Counts the keys ahead of one key: once from a whole view, and then from the changes of each later view.
+    /// </summary>
     private sealed class Waiter(QueueRule rule, ByteSequence key, long revision)
     {
         private long? _position;
@@ -154,12 +171,14 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
                         return false;
                     }
 
-                    _ahead += (rule.IsAhead(current, position) ? 1 : 0) - (rule.IsAhead(change.Previous, position) ? 1 : 0);
+                    _ahead +=
+                        (rule.IsAhead(current, position) ? 1 : 0) - (rule.IsAhead(change.Previous, position) ? 1 : 0);
                 }
             }
             else if (view.TryGetValue(key, out StoreEntry? own))
             {
-                // Only a view that has the key can admit it. Any other view is too old, or shows a cluster that has been restored since.
+                // Only a view that has the key can admit it. Any other view is too old, or shows a cluster that has
+                // been restored since.
                 long ownPosition = QueueRule.PositionOf(own);
                 _position = ownPosition;
                 _ahead = view.Values.Count(entry => rule.IsAhead(entry, ownPosition));

@@ -3,10 +3,18 @@ using Medallion.Threading;
 namespace RaftStore.DistributedLock;
 
 /// <summary>A semaphore on a queue of keys. Thread-safe.</summary>
-internal sealed class QueuedSemaphore(string name, int maxCount, string queue, QueueClient queues) : IDistributedSemaphore
+internal sealed class QueuedSemaphore(string name, int maxCount, string queue, QueueClient queues)
+    : IDistributedSemaphore
 {
-    private readonly Acquirer<IDistributedSynchronizationHandle> _slot = new($"The semaphore '{name}'", async (timeout, caller) =>
-        RaftStoreDistributedLockHandle.Of(await queues.TryAcquireAsync(QueueRule.Semaphore(queue, maxCount), timeout, caller).ConfigureAwait(false)));
+    private readonly Acquirer<IDistributedSynchronizationHandle> _slot = new(
+        $"The semaphore '{name}'",
+        async (timeout, caller) =>
+            RaftStoreDistributedLockHandle.Of(
+                await queues
+                    .TryAcquireAsync(QueueRule.Semaphore(queue, maxCount), timeout, caller)
+                    .ConfigureAwait(false)
+            )
+    );
 
     public string Name { get; } = name;
 
@@ -15,11 +23,16 @@ internal sealed class QueuedSemaphore(string name, int maxCount, string queue, Q
     public IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
         _slot.TryAcquire(timeout, cancellationToken);
 
-    public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) => _slot.Acquire(timeout, cancellationToken);
+    public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        _slot.Acquire(timeout, cancellationToken);
 
-    public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-        _slot.TryAcquireAsync(timeout, cancellationToken);
+    public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    ) => _slot.TryAcquireAsync(timeout, cancellationToken);
 
-    public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        _slot.AcquireAsync(timeout, cancellationToken);
+    public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
+        TimeSpan? timeout,
+        CancellationToken cancellationToken
+    ) => _slot.AcquireAsync(timeout, cancellationToken);
 }

@@ -9,23 +9,42 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Registers RaftStore's lock provider.</summary>
 public static class RaftStoreDistributedLockExtensions
 {
-    /// <summary>Registers one singleton as <see cref="RaftStoreDistributedLockProvider"/>, and as DistributedLock's providers of locks, semaphores and
-    /// reader-writer locks. The provider uses the registered <see cref="IRaftStoreClient"/>. The options are validated when the host starts.</summary>
-    public static IServiceCollection AddRaftStoreDistributedLock(this IServiceCollection services, Action<RaftStoreDistributedLockOptions>? configure = null)
+    /// <summary>
+    /// Registers one singleton as <see cref="RaftStoreDistributedLockProvider"/>, and as DistributedLock's providers of
+    /// locks, semaphores and reader-writer locks. The provider uses the registered <see cref="IRaftStoreClient"/>. The
+    /// options are validated when the host starts.
+    /// </summary>
+    public static IServiceCollection AddRaftStoreDistributedLock(
+        this IServiceCollection services,
+        Action<RaftStoreDistributedLockOptions>? configure = null
+    )
     {
         ArgumentNullException.ThrowIfNull(services);
-        services.AddOptions<RaftStoreDistributedLockOptions>().Configure(options => configure?.Invoke(options)).ValidateOnStart();
+        services
+            .AddOptions<RaftStoreDistributedLockOptions>()
+            .Configure(options => configure?.Invoke(options))
+            .ValidateOnStart();
         services.TryAddEnumerable(
-            ServiceDescriptor.Singleton<IValidateOptions<RaftStoreDistributedLockOptions>, RaftStoreDistributedLockOptions.OptionsValidator>());
+            ServiceDescriptor.Singleton<
+                IValidateOptions<RaftStoreDistributedLockOptions>,
+                RaftStoreDistributedLockOptions.OptionsValidator
+            >()
+        );
         services.TryAddSingleton(provider =>
         {
-            RaftStoreDistributedLockOptions options = provider.GetRequiredService<IOptions<RaftStoreDistributedLockOptions>>().Value;
+            RaftStoreDistributedLockOptions options = provider
+                .GetRequiredService<IOptions<RaftStoreDistributedLockOptions>>()
+                .Value;
             options.TimeProvider ??= provider.GetService<TimeProvider>();
             return new RaftStoreDistributedLockProvider(provider.GetRaftStoreClient(options.ClientKey), options);
         });
-        return services.AddSingleton<IDistributedLockProvider>(Resolve).AddSingleton<IDistributedSemaphoreProvider>(Resolve)
-            .AddSingleton<IDistributedReaderWriterLockProvider>(Resolve).AddSingleton<IDistributedUpgradeableReaderWriterLockProvider>(Resolve);
+        return services
+            .AddSingleton<IDistributedLockProvider>(Resolve)
+            .AddSingleton<IDistributedSemaphoreProvider>(Resolve)
+            .AddSingleton<IDistributedReaderWriterLockProvider>(Resolve)
+            .AddSingleton<IDistributedUpgradeableReaderWriterLockProvider>(Resolve);
 
-        static RaftStoreDistributedLockProvider Resolve(IServiceProvider provider) => provider.GetRequiredService<RaftStoreDistributedLockProvider>();
+        static RaftStoreDistributedLockProvider Resolve(IServiceProvider provider) =>
+            provider.GetRequiredService<RaftStoreDistributedLockProvider>();
     }
 }

@@ -3,7 +3,10 @@ using RaftStore.Client;
 
 namespace RaftStore.DistributedLock;
 
-/// <summary>Gives the fence of any handle from a <see cref="RaftStoreDistributedLockProvider"/>: of a lock, a semaphore or a reader-writer lock.</summary>
+/// <summary>
+/// Gives the fence of any handle from a <see cref="RaftStoreDistributedLockProvider"/>: of a lock, a semaphore or a
+/// reader-writer lock.
+/// </summary>
 public static class RaftStoreHandleExtensions
 {
     /// <inheritdoc cref="RaftStoreDistributedLockHandle.Fence"/>
@@ -14,11 +17,15 @@ public static class RaftStoreHandleExtensions
     /// <exception cref="ArgumentException">The handle is from another provider.</exception>
     public static long GetFencingToken(this IDistributedSynchronizationHandle handle) => Unwrap(handle).FencingToken;
 
-    private static RaftStoreDistributedLockHandle Unwrap(IDistributedSynchronizationHandle handle) => handle switch
-    {
-        RaftStoreDistributedLockHandle held => held,
-        UpgradeableHandle upgradeable => upgradeable.Held,
-        null => throw new ArgumentNullException(nameof(handle)),
-        _ => throw new ArgumentException($"A {handle.GetType().Name} has no fence. Use a handle from RaftStore's provider.", nameof(handle)),
-    };
+    private static RaftStoreDistributedLockHandle Unwrap(IDistributedSynchronizationHandle handle) =>
+        handle switch
+        {
+            RaftStoreDistributedLockHandle held => held,
+            UpgradeableHandle upgradeable => upgradeable.Held,
+            null => throw new ArgumentNullException(nameof(handle)),
+            _ => throw new ArgumentException(
+                $"A {handle.GetType().Name} has no fence. Use a handle from RaftStore's provider.",
+                nameof(handle)
+            ),
+        };
 }

@@ -3,7 +3,9 @@ using Medallion.Threading;
 
 namespace RaftStore.DistributedLock;
 
-/// <summary>An upgradeable read lock that this process holds. Disposing of it also releases the write lock. Thread-safe.</summary>
+/// <summary>
+/// An upgradeable read lock that this process holds. Disposing of it also releases the write lock. Thread-safe.
+/// </summary>
 internal sealed class UpgradeableHandle : IDistributedLockUpgradeableHandle
 {
     private readonly Acquirer<UpgradeableHandle> _upgrade;
@@ -19,7 +21,8 @@ internal sealed class UpgradeableHandle : IDistributedLockUpgradeableHandle
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             return Interlocked.Exchange(ref _hasUpgrade, 1) == 0
-                ? UpgradeAsync(timeout, caller) : throw new InvalidOperationException("This lock is already upgraded, or is being upgraded.");
+                ? UpgradeAsync(timeout, caller)
+                : throw new InvalidOperationException("This lock is already upgraded, or is being upgraded.");
         });
 
         async Task<UpgradeableHandle?> UpgradeAsync(TimeSpan timeout, CancellationToken caller)
@@ -41,9 +44,11 @@ internal sealed class UpgradeableHandle : IDistributedLockUpgradeableHandle
 
     public CancellationToken HandleLostToken => Held.HandleLostToken;
 
-    public bool TryUpgradeToWriteLock(TimeSpan timeout, CancellationToken cancellationToken) => _upgrade.TryAcquire(timeout, cancellationToken) is not null;
+    public bool TryUpgradeToWriteLock(TimeSpan timeout, CancellationToken cancellationToken) =>
+        _upgrade.TryAcquire(timeout, cancellationToken) is not null;
 
-    public void UpgradeToWriteLock(TimeSpan? timeout, CancellationToken cancellationToken) => _upgrade.Acquire(timeout, cancellationToken);
+    public void UpgradeToWriteLock(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        _upgrade.Acquire(timeout, cancellationToken);
 
     public ValueTask<bool> TryUpgradeToWriteLockAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
         HasSucceededAsync(_upgrade.TryAcquireAsync(timeout, cancellationToken));
@@ -64,5 +69,6 @@ internal sealed class UpgradeableHandle : IDistributedLockUpgradeableHandle
     }
 
     [SuppressMessage("Usage", "VSTHRD003", Justification = "The task captures no synchronization context.")]
-    private static async ValueTask<bool> HasSucceededAsync(ValueTask<UpgradeableHandle?> upgrade) => await upgrade.ConfigureAwait(false) is not null;
+    private static async ValueTask<bool> HasSucceededAsync(ValueTask<UpgradeableHandle?> upgrade) =>
+        await upgrade.ConfigureAwait(false) is not null;
 }

@@ -11,8 +11,11 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Etcd;
 
-/// <summary>Reads and writes etcd's messages using protobuf's JSON mapping (protobuf.dev/programming-guides/json). The output uses the field names in
-/// <c>rpc.proto</c>, base64 for bytes, and strings for 64-bit numbers. Default values are omitted.</summary>
+/// <summary>
+/// Reads and writes etcd's messages using protobuf's JSON mapping (protobuf.dev/programming-guides/json). The output
+/// uses the field names in <c>rpc.proto</c>, base64 for bytes, and strings for 64-bit numbers. Default values are
+/// omitted.
+/// </summary>
 internal static class EtcdJson
 {
     /// <summary>The maximum JSON depth, which allows 128 nested transactions.</summary>
@@ -26,7 +29,10 @@ internal static class EtcdJson
         TypeInfoResolver = EtcdJsonContext.Default.WithAddedModifier(LeaveOutDefaults),
     };
 
-    /// <summary>Reads consecutive messages. Both <c>range_end</c> and <c>rangeEnd</c> are accepted. Unknown fields and nulls are ignored.</summary>
+    /// <summary>
+    /// Reads consecutive messages. Both <c>range_end</c> and <c>rangeEnd</c> are accepted. Unknown fields and nulls are
+    /// ignored.
+    /// </summary>
     /// <param name="json">UTF-8.</param>
     /// <param name="maxCount">The maximum number of messages to read. Any further input is ignored.</param>
     /// <exception cref="JsonException">A message is malformed.</exception>
@@ -49,7 +55,10 @@ internal static class EtcdJson
                 throw new JsonException(notText.Message, notText);
             }
 
-            messages.Add(JsonSerializer.Deserialize(normalized.WrittenSpan, TypeOf<T>()) ?? throw new JsonException("null is not a message"));
+            messages.Add(
+                JsonSerializer.Deserialize(normalized.WrittenSpan, TypeOf<T>())
+                    ?? throw new JsonException("null is not a message")
+            );
         }
 
         return messages;
@@ -58,20 +67,29 @@ internal static class EtcdJson
     /// <summary>Writes a message.</summary>
     public static void Write<T>(IBufferWriter<byte> target, T message)
     {
-        using Utf8JsonWriter json = new(target, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        using Utf8JsonWriter json = new(
+            target,
+            new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+        );
         JsonSerializer.Serialize(json, message, TypeOf<T>());
     }
 
     private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
-    /// <summary>Copies JSON, renames its fields as in <c>rpc.proto</c>, and drops ignored fields. Renaming is needed because protobuf's JSON allows two
-    /// spellings of a field name, but the serializer accepts only one.</summary>
+    /// <summary>
+    /// Copies JSON, renames its fields as in <c>rpc.proto</c>, and drops ignored fields. Renaming is needed because
+    /// protobuf's JSON allows two spellings of a field name, but the serializer accepts only one.
+    /// </summary>
     private static void Normalize(JsonElement value, JsonTypeInfo type, Utf8JsonWriter target)
     {
         if (value.ValueKind == JsonValueKind.Object && type.Kind == JsonTypeInfoKind.Object)
         {
             target.WriteStartObject();
-            foreach (JsonProperty field in value.EnumerateObject().Where(field => field.Value.ValueKind != JsonValueKind.Null))
+            foreach (
+                JsonProperty field in value
+                    .EnumerateObject()
+                    .Where(field => field.Value.ValueKind != JsonValueKind.Null)
+            )
             {
                 if (FindField(type, field.Name) is { } known)
                 {
@@ -98,20 +116,32 @@ internal static class EtcdJson
         }
     }
 
-    private static JsonPropertyInfo? FindField(JsonTypeInfo type, string name) => type.Properties.FirstOrDefault(known => known.Name == name)
-        ?? (name is [>= 'a' and <= 'z', ..] && JsonNamingPolicy.SnakeCaseLower.ConvertName(name) is var snakeCase
-            ? type.Properties.FirstOrDefault(known => known.Name == snakeCase) : null);
+    private static JsonPropertyInfo? FindField(JsonTypeInfo type, string name) =>
+        type.Properties.FirstOrDefault(known => known.Name == name)
+        ?? (
+            name is [>= 'a' and <= 'z', ..] && JsonNamingPolicy.SnakeCaseLower.ConvertName(name) is var snakeCase
+                ? type.Properties.FirstOrDefault(known => known.Name == snakeCase)
+                : null
+        );
 
     private static void LeaveOutDefaults(JsonTypeInfo type)
     {
         foreach (JsonPropertyInfo property in type.Properties)
         {
-            property.ShouldSerialize = static (_, value) => value switch
-            {
-                null or 0L or 0UL or 0U or false or "" or ICollection { Count: 0 } or ReadOnlyMemory<byte> { Length: 0 } => false,
-                Enum name => Convert.ToInt32(name, CultureInfo.InvariantCulture) != 0,
-                _ => true,
-            };
+            property.ShouldSerialize = static (_, value) =>
+                value switch
+                {
+                    null
+                    or 0L
+                    or 0UL
+                    or 0U
+                    or false
+                    or ""
+                    or ICollection { Count: 0 }
+                    or ReadOnlyMemory<byte> { Length: 0 } => false,
+                    Enum name => Convert.ToInt32(name, CultureInfo.InvariantCulture) != 0,
+                    _ => true,
+                };
         }
     }
 
@@ -121,7 +151,9 @@ internal static class EtcdJson
     {
         public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
             reader.TokenType is JsonTokenType.Number or JsonTokenType.String
-            && T.TryParse(reader.ValueSpan, NumberStyles.Float, CultureInfo.InvariantCulture, out T number) ? number : throw new JsonException();
+            && T.TryParse(reader.ValueSpan, NumberStyles.Float, CultureInfo.InvariantCulture, out T number)
+                ? number
+                : throw new JsonException();
 
         public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options)
         {
@@ -134,13 +166,18 @@ internal static class EtcdJson
     /// <summary>Reads standard or URL-safe base64, with or without padding.</summary>
     private sealed class BytesConverter : JsonConverter<ReadOnlyMemory<byte>>
     {
-        public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        public override ReadOnlyMemory<byte> Read(
+            ref Utf8JsonReader reader,
+            Type typeToConvert,
+            JsonSerializerOptions options
+        ) =>
             reader.TryGetBytesFromBase64(out byte[]? bytes) ? bytes
-            : reader.GetString()!.Replace('+', '-').Replace('/', '_') is var text && Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text)
+            : reader.GetString()!.Replace('+', '-').Replace('/', '_') is var text && Base64Url.IsValid(text)
+                ? Base64Url.DecodeFromChars(text)
             : throw new JsonException();
 
-        public override void Write(Utf8JsonWriter writer, ReadOnlyMemory<byte> value, JsonSerializerOptions options)
-            => writer.WriteBase64StringValue(value.Span);
+        public override void Write(Utf8JsonWriter writer, ReadOnlyMemory<byte> value, JsonSerializerOptions options) =>
+            writer.WriteBase64StringValue(value.Span);
     }
 }
 

@@ -9,7 +9,10 @@ using ProtoBuf.Meta;
 namespace RaftStore.Etcd;
 
 /// <summary>Serializers for the messages of etcd's API, generated at compile time.</summary>
-/// <remarks>Every bytes field sets <see cref="ProtoMemberAttribute.OverwriteList"/>, so that its last occurrence counts, as protobuf requires.</remarks>
+/// <remarks>
+/// Every bytes field sets <see cref="ProtoMemberAttribute.OverwriteList"/>, so that its last occurrence counts, as
+/// protobuf requires.
+/// </remarks>
 [ProtoModel]
 [ProtoSerializable(typeof(RangeRequest))]
 [ProtoSerializable(typeof(RangeResponse))]
@@ -77,18 +80,26 @@ namespace RaftStore.Etcd;
 internal sealed partial class EtcdModel : TypeModel
 {
     /// <summary>True for the exceptions with which protobuf-net reports malformed input.</summary>
-    public static bool IsMalformed(Exception failure) => failure is ProtoException or InvalidOperationException or OverflowException or EndOfStreamException;
+    public static bool IsMalformed(Exception failure) =>
+        failure is ProtoException or InvalidOperationException or OverflowException or EndOfStreamException;
 }
 
 /// <summary>Connects <see cref="EtcdModel"/> with gRPC.</summary>
-[UnconditionalSuppressMessage("Trimming", "IL2091", Justification = "The model's serializers are made at compile time and reflect over nothing.")]
+[UnconditionalSuppressMessage(
+    "Trimming",
+    "IL2091",
+    Justification = "The model's serializers are made at compile time and reflect over nothing."
+)]
 internal static class EtcdMarshaller<T>
     where T : class, new()
 {
     /// <summary>The gRPC marshaller for this message type.</summary>
     public static readonly Marshaller<T> Instance = new(Write, context => Decode(context.PayloadAsReadOnlySequence()));
 
-    /// <summary>The buffer for a watch response without its events. A change may go to thousands of streams, and each would otherwise allocate one.</summary>
+    /// <summary>
+    /// The buffer for a watch response without its events. A change may go to thousands of streams, and each would
+    /// otherwise allocate one.
+    /// </summary>
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _watchHead;
 
@@ -159,7 +170,9 @@ internal static class EtcdMarshaller<T>
         context.Complete();
     }
 
-    /// <summary>Asks for long spans, because Kestrel's writer takes a lock for each call, and hands out only 4 KiB by default.</summary>
+    /// <summary>
+    /// Asks for long spans, because Kestrel's writer takes a lock for each call, and hands out only 4 KiB by default.
+    /// </summary>
     private static void WriteEvents(IBufferWriter<byte> target, List<byte[]> events, int leftBytes)
     {
         const int MaxSpanBytes = 32 << 10;
@@ -167,7 +180,7 @@ internal static class EtcdMarshaller<T>
         int filled = 0;
         foreach (byte[] encoded in events)
         {
-            for (ReadOnlySpan<byte> rest = encoded; !rest.IsEmpty;)
+            for (ReadOnlySpan<byte> rest = encoded; !rest.IsEmpty; )
             {
                 if (filled == span.Length)
                 {

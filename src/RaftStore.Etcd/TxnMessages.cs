@@ -25,21 +25,43 @@ public enum CompareTarget
     Lease,
 }
 
-/// <summary>A comparison. The message has five operand fields, and <see cref="Target"/> says which one to compare with.</summary>
+/// <summary>
+/// A comparison. The message has five operand fields, and <see cref="Target"/> says which one to compare with.
+/// </summary>
 [ProtoContract]
 public sealed record Compare
 {
-    [ProtoMember(1)] public CompareResult Result { get; init; }
-    [ProtoMember(2)] public CompareTarget Target { get; init; }
-    [ProtoMember(3, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(4)] public long Version { get; init; }
-    [ProtoMember(5)] public long CreateRevision { get; init; }
-    [ProtoMember(6)] public long ModRevision { get; init; }
-    [ProtoMember(7, OverwriteList = true)] public ReadOnlyMemory<byte> Value { get; init; }
-    [ProtoMember(8)] public long Lease { get; init; }
-    [ProtoMember(64, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+    [ProtoMember(1)]
+    public CompareResult Result { get; init; }
 
-    /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
+    [ProtoMember(2)]
+    public CompareTarget Target { get; init; }
+
+    [ProtoMember(3, OverwriteList = true)]
+    public ReadOnlyMemory<byte> Key { get; init; }
+
+    [ProtoMember(4)]
+    public long Version { get; init; }
+
+    [ProtoMember(5)]
+    public long CreateRevision { get; init; }
+
+    [ProtoMember(6)]
+    public long ModRevision { get; init; }
+
+    [ProtoMember(7, OverwriteList = true)]
+    public ReadOnlyMemory<byte> Value { get; init; }
+
+    [ProtoMember(8)]
+    public long Lease { get; init; }
+
+    [ProtoMember(64, OverwriteList = true)]
+    public ReadOnlyMemory<byte> RangeEnd { get; init; }
+
+    /// <summary>
+    /// Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means
+    /// "only this key".
+    /// </summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 
     // The operands are a protobuf oneof. If several operands are sent, etcd keeps only the last one.
@@ -50,31 +72,52 @@ public sealed record Compare
 [ProtoContract]
 public sealed record RequestOp
 {
-    [ProtoMember(1)] public RangeRequest? RequestRange { get; init; }
-    [ProtoMember(2)] public PutRequest? RequestPut { get; init; }
-    [ProtoMember(3)] public DeleteRangeRequest? RequestDeleteRange { get; init; }
-    [ProtoMember(4)] public TxnRequest? RequestTxn { get; init; }
+    [ProtoMember(1)]
+    public RangeRequest? RequestRange { get; init; }
+
+    [ProtoMember(2)]
+    public PutRequest? RequestPut { get; init; }
+
+    [ProtoMember(3)]
+    public DeleteRangeRequest? RequestDeleteRange { get; init; }
+
+    [ProtoMember(4)]
+    public TxnRequest? RequestTxn { get; init; }
 }
 
 /// <summary>The response to a <see cref="RequestOp"/>.</summary>
 [ProtoContract]
 public sealed record ResponseOp
 {
-    [ProtoMember(1)] public RangeResponse? ResponseRange { get; init; }
-    [ProtoMember(2)] public PutResponse? ResponsePut { get; init; }
-    [ProtoMember(3)] public DeleteRangeResponse? ResponseDeleteRange { get; init; }
-    [ProtoMember(4)] public TxnResponse? ResponseTxn { get; init; }
+    [ProtoMember(1)]
+    public RangeResponse? ResponseRange { get; init; }
+
+    [ProtoMember(2)]
+    public PutResponse? ResponsePut { get; init; }
+
+    [ProtoMember(3)]
+    public DeleteRangeResponse? ResponseDeleteRange { get; init; }
+
+    [ProtoMember(4)]
+    public TxnResponse? ResponseTxn { get; init; }
 }
 
 [ProtoContract]
 public sealed record TxnRequest
 {
-    [ProtoMember(1)] public List<Compare>? Compare { get; init; }
-    [ProtoMember(2)] public List<RequestOp>? Success { get; init; }
-    [ProtoMember(3)] public List<RequestOp>? Failure { get; init; }
+    [ProtoMember(1)]
+    public List<Compare>? Compare { get; init; }
 
-    /// <summary>Counts the comparisons and operations of an encoded request, nested ones included, without decoding them. Like the decoder, this method stops
-    /// at the first malformed bytes.</summary>
+    [ProtoMember(2)]
+    public List<RequestOp>? Success { get; init; }
+
+    [ProtoMember(3)]
+    public List<RequestOp>? Failure { get; init; }
+
+    /// <summary>
+    /// Counts the comparisons and operations of an encoded request, nested ones included, without decoding them. Like
+    /// the decoder, this method stops at the first malformed bytes.
+    /// </summary>
     internal static int CountParts(ReadOnlySequence<byte> encoded)
     {
         int parts = 0;
@@ -96,7 +139,7 @@ public sealed record TxnRequest
 
         void Count(ref ProtoReader.State reader, bool isOperation)
         {
-            for (int field; (field = reader.ReadFieldHeader()) > 0;)
+            for (int field; (field = reader.ReadFieldHeader()) > 0; )
             {
                 parts += isOperation ? 0 : 1;
                 if (isOperation ? field == 4 : field is 2 or 3)
@@ -117,7 +160,12 @@ public sealed record TxnRequest
 [ProtoContract]
 public sealed record TxnResponse
 {
-    [ProtoMember(1)] public ResponseHeader? Header { get; init; }
-    [ProtoMember(2)] public bool Succeeded { get; init; }
-    [ProtoMember(3)] public List<ResponseOp>? Responses { get; init; }
+    [ProtoMember(1)]
+    public ResponseHeader? Header { get; init; }
+
+    [ProtoMember(2)]
+    public bool Succeeded { get; init; }
+
+    [ProtoMember(3)]
+    public List<ResponseOp>? Responses { get; init; }
 }

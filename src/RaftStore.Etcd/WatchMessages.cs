@@ -16,18 +16,28 @@ public enum EventType
 [ProtoContract]
 public sealed record Event
 {
-    [ProtoMember(1)] public EventType Type { get; init; }
-    [ProtoMember(2)] public KeyValue? Kv { get; init; }
-    [ProtoMember(3)] public KeyValue? PrevKv { get; init; }
+    [ProtoMember(1)]
+    public EventType Type { get; init; }
+
+    [ProtoMember(2)]
+    public KeyValue? Kv { get; init; }
+
+    [ProtoMember(3)]
+    public KeyValue? PrevKv { get; init; }
 }
 
 /// <summary>A client's message on a watch stream. Exactly one property is set.</summary>
 [ProtoContract]
 public sealed record WatchRequest
 {
-    [ProtoMember(1)] public WatchCreateRequest? CreateRequest { get; init; }
-    [ProtoMember(2)] public WatchCancelRequest? CancelRequest { get; init; }
-    [ProtoMember(3)] public WatchProgressRequest? ProgressRequest { get; init; }
+    [ProtoMember(1)]
+    public WatchCreateRequest? CreateRequest { get; init; }
+
+    [ProtoMember(2)]
+    public WatchCancelRequest? CancelRequest { get; init; }
+
+    [ProtoMember(3)]
+    public WatchProgressRequest? ProgressRequest { get; init; }
 }
 
 /// <summary>The kinds of events that a watch can filter out.</summary>
@@ -41,23 +51,42 @@ public enum FilterType
 [ProtoContract]
 public sealed record WatchCreateRequest
 {
-    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
-    [ProtoMember(3)] public long StartRevision { get; init; }
-    [ProtoMember(4)] public bool ProgressNotify { get; init; }
-    [ProtoMember(5, IsPacked = true)] public List<FilterType>? Filters { get; init; }
-    [ProtoMember(6)] public bool PrevKv { get; init; }
-    [ProtoMember(7)] public long WatchId { get; init; }
-    [ProtoMember(8)] public bool Fragment { get; init; }
+    [ProtoMember(1, OverwriteList = true)]
+    public ReadOnlyMemory<byte> Key { get; init; }
 
-    /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
+    [ProtoMember(2, OverwriteList = true)]
+    public ReadOnlyMemory<byte> RangeEnd { get; init; }
+
+    [ProtoMember(3)]
+    public long StartRevision { get; init; }
+
+    [ProtoMember(4)]
+    public bool ProgressNotify { get; init; }
+
+    [ProtoMember(5, IsPacked = true)]
+    public List<FilterType>? Filters { get; init; }
+
+    [ProtoMember(6)]
+    public bool PrevKv { get; init; }
+
+    [ProtoMember(7)]
+    public long WatchId { get; init; }
+
+    [ProtoMember(8)]
+    public bool Fragment { get; init; }
+
+    /// <summary>
+    /// Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means
+    /// "only this key".
+    /// </summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
 
 [ProtoContract]
 public sealed record WatchCancelRequest
 {
-    [ProtoMember(1)] public long WatchId { get; init; }
+    [ProtoMember(1)]
+    public long WatchId { get; init; }
 }
 
 [ProtoContract]
@@ -66,16 +95,33 @@ public sealed record WatchProgressRequest;
 [ProtoContract]
 public sealed record WatchResponse
 {
-    [ProtoMember(1)] public ResponseHeader? Header { get; init; }
-    [ProtoMember(2)] public long WatchId { get; init; }
-    [ProtoMember(3)] public bool Created { get; init; }
-    [ProtoMember(4)] public bool Canceled { get; init; }
-    [ProtoMember(5)] public long CompactRevision { get; init; }
-    [ProtoMember(6)] public string? CancelReason { get; init; }
-    [ProtoMember(7)] public bool Fragment { get; init; }
-    [ProtoMember(11)] public List<Event>? Events { get; init; }
+    [ProtoMember(1)]
+    public ResponseHeader? Header { get; init; }
 
-    /// <summary>Pre-encoded events, which the server uses instead of <see cref="Events"/>. Each event is encoded as a separate response. The encoded events can
-    /// simply be concatenated, because protobuf merges consecutive messages into one.</summary>
+    [ProtoMember(2)]
+    public long WatchId { get; init; }
+
+    [ProtoMember(3)]
+    public bool Created { get; init; }
+
+    [ProtoMember(4)]
+    public bool Canceled { get; init; }
+
+    [ProtoMember(5)]
+    public long CompactRevision { get; init; }
+
+    [ProtoMember(6)]
+    public string? CancelReason { get; init; }
+
+    [ProtoMember(7)]
+    public bool Fragment { get; init; }
+
+    [ProtoMember(11)]
+    public List<Event>? Events { get; init; }
+
+    /// <summary>
+    /// Pre-encoded events, which the server uses instead of <see cref="Events"/>. Each event is encoded as a separate
+    /// response. The encoded events can simply be concatenated, because protobuf merges consecutive messages into one.
+    /// </summary>
     internal List<byte[]>? EncodedEvents { get; init; }
 }

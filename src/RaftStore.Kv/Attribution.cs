@@ -1,7 +1,12 @@
 namespace RaftStore.Kv;
 
-/// <summary>When a change was made, and by whom. The default value means unknown, as for keys that were restored from a snapshot of etcd.</summary>
-/// <param name="TimeMs">The leader's time of day, in milliseconds since 1970; 0 if unknown. It is information only, and may go backwards.</param>
+/// <summary>
+/// When a change was made, and by whom. The default value means unknown, as for keys that were restored from a snapshot
+/// of etcd.
+/// </summary>
+/// <param name="TimeMs">
+/// The leader's time of day, in milliseconds since 1970; 0 if unknown. It is information only, and may go backwards.
+/// </param>
 /// <param name="Account">The author's account number, 0 for an anonymous caller, or <see cref="LeaseExpiry"/>.</param>
 public readonly record struct Attribution(long TimeMs, long Account)
 {
@@ -22,7 +27,8 @@ public readonly record struct Attribution(long TimeMs, long Account)
     internal static Attribution Read(ReadOnlySpan<byte> source)
     {
         Attribution read = new(source.FieldAt(0), source.FieldAt(1));
-        return read is { TimeMs: > 0 and <= MaxTimeMs, Account: >= LeaseExpiry } ? read
+        return read is { TimeMs: > 0 and <= MaxTimeMs, Account: >= LeaseExpiry }
+            ? read
             : throw new FormatException($"A change has the impossible time {read.TimeMs} or author {read.Account}.");
     }
 

@@ -9,7 +9,9 @@ public enum CompactionBlocker
     /// <summary>Time must pass: the oldest revision may be dropped once it is old enough.</summary>
     Time,
 
-    /// <summary>Compaction is waiting for more log entries. Applying any entry, even a no-op, removes some of the history that is ready to be
-    /// dropped.</summary>
+    /// <summary>
+    /// Compaction is waiting for more log entries. Applying any entry, even a no-op, removes some of the history that
+    /// is ready to be dropped.
+    /// </summary>
     Entries,
 }

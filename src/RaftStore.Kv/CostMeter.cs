@@ -1,8 +1,13 @@
 namespace RaftStore.Kv;
 
-/// <summary>Counts the work of one request while it is done (ADR 52). The unit is one key that is read or deleted. Not thread-safe.</summary>
-/// <remarks>Work that the request's own length bounds, such as a put, is free. A write must cost the same on every node, so it is charged only for live keys
-/// and for versions above the compacted revision.</remarks>
+/// <summary>
+/// Counts the work of one request while it is done (ADR 52). The unit is one key that is read or deleted. Not
+/// thread-safe.
+/// </summary>
+/// <remarks>
+/// Work that the request's own length bounds, such as a put, is free. A write must cost the same on every node, so it
+/// is charged only for live keys and for versions above the compacted revision.
+/// </remarks>
 internal sealed class CostMeter
 {
     /// <summary>The work of a read's time slice. It takes about as long as sending one chunk of a response.</summary>
@@ -33,7 +38,9 @@ internal sealed class CostMeter
         _sliceUsed += cost;
     }
 
-    /// <summary>Counts a search in the index towards the time slice, so that many empty ranges take turns too.</summary>
+    /// <summary>
+    /// Counts a search in the index towards the time slice, so that many empty ranges take turns too.
+    /// </summary>
     internal void CountSearch() => _sliceUsed += SearchCost;
 
     /// <summary>If the time slice is used up, begins the next one and returns true. The read must then yield.</summary>

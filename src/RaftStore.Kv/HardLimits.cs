@@ -1,7 +1,9 @@
 namespace RaftStore.Kv;
 
-/// <summary>The fixed size limits of commands and results. The cluster's settings (<see cref="KvLimits"/>) can lower these limits, but not raise
-/// them.</summary>
+/// <summary>
+/// The fixed size limits of commands and results. The cluster's settings (<see cref="KvLimits"/>) can lower these
+/// limits, but not raise them.
+/// </summary>
 public static class HardLimits
 {
     /// <summary>The longest key, in bytes.</summary>
@@ -10,8 +12,11 @@ public static class HardLimits
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
     public const int MaxValueBytes = 16 << 20;
 
-    /// <summary>Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. A result with this many bytes of
-    /// items can still be forwarded in one peer frame, even with <see cref="MaxPlainOperations"/> operations.</summary>
+    /// <summary>
+    /// Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. A
+    /// result with this many bytes of items can still be forwarded in one peer frame, even with
+    /// <see cref="MaxPlainOperations"/> operations.
+    /// </summary>
     public const int MaxResultBytes = MaxValueBytes + (16 << 10);
 
     /// <summary>Maximum total comparisons and operations of a transaction in the HTTP API.</summary>

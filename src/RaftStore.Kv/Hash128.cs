@@ -4,8 +4,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kv;
 
-/// <summary>XxHash128, which gives the same result on every machine. The hash detects accidental divergence, but does not resist deliberate
-/// collisions.</summary>
+/// <summary>
+/// XxHash128, which gives the same result on every machine. The hash detects accidental divergence, but does not resist
+/// deliberate collisions.
+/// </summary>
 internal static class Hash128
 {
     internal static UInt128 Of(ReadOnlySpan<byte> bytes) => XxHash128.HashToUInt128(bytes);

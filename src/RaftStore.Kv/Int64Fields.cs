@@ -5,7 +5,8 @@ internal static class Int64Fields
 {
     /// <summary>Reads a field. The first has position 0.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The bytes end before the field does.</exception>
-    internal static long FieldAt(this ReadOnlySpan<byte> bytes, int position) => BinaryPrimitives.ReadInt64LittleEndian(bytes[(position * sizeof(long))..]);
+    internal static long FieldAt(this ReadOnlySpan<byte> bytes, int position) =>
+        BinaryPrimitives.ReadInt64LittleEndian(bytes[(position * sizeof(long))..]);
 
     /// <summary>Writes fields at the start of a buffer.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The buffer is too short.</exception>

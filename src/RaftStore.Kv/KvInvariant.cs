@@ -2,11 +2,16 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftStore.Kv;
 
-/// <summary>The state machine violated one of its invariants. The node must stop, because its state may have diverged from the other nodes.</summary>
+/// <summary>
+/// The state machine violated one of its invariants. The node must stop, because its state may have diverged from the
+/// other nodes.
+/// </summary>
 public sealed class KvInvariantException(string message) : Exception(message);
 
-/// <summary>Checks the state machine's invariants, also in release builds. On hot paths, use this class only if the error message is cheap to build. Invalid
-/// input from clients and peers is refused long before these checks.</summary>
+/// <summary>
+/// Checks the state machine's invariants, also in release builds. On hot paths, use this class only if the error
+/// message is cheap to build. Invalid input from clients and peers is refused long before these checks.
+/// </summary>
 internal static class KvInvariant
 {
     /// <summary>Throws unless the invariant holds.</summary>

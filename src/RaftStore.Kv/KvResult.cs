@@ -8,7 +8,9 @@ public enum KvStatus : byte
     /// <summary>The command was executed.</summary>
     Done = 0,
 
-    /// <summary>The condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is the key's current item.</summary>
+    /// <summary>
+    /// The condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is the key's current item.
+    /// </summary>
     ConditionFailed = 1,
 
     /// <summary>The command needs too much memory at once; nothing changed.</summary>
@@ -26,8 +28,11 @@ public enum KvStatus : byte
     /// <summary>The requested revision is above the store's current revision; nothing changed.</summary>
     FutureRevision = 6,
 
-    /// <summary>For a transaction: a comparison did not hold, so the failure branch was executed. The <see cref="KvResult.Deleted"/> field is reused for the
-    /// zero-based index of the failed comparison. <see cref="KvResult.Previous"/> holds the item that failed the comparison.</summary>
+    /// <summary>
+    /// For a transaction: a comparison did not hold, so the failure branch was executed. The
+    /// <see cref="KvResult.Deleted"/> field is reused for the zero-based index of the failed comparison.
+    /// <see cref="KvResult.Previous"/> holds the item that failed the comparison.
+    /// </summary>
     ComparisonFailed = 7,
 
     /// <summary>The lease does not exist, or is another key's single-key lease; nothing changed.</summary>
@@ -36,13 +41,22 @@ public enum KvStatus : byte
     /// <summary>The lease already exists; nothing changed.</summary>
     LeaseExists = 9,
 
-    /// <summary>The command costs more than <see cref="KvLimits.MaxRequestCost"/>; nothing changed. <see cref="KvResult.Version"/> is that limit.</summary>
+    /// <summary>
+    /// The command costs more than <see cref="KvLimits.MaxRequestCost"/>; nothing changed.
+    /// <see cref="KvResult.Version"/> is that limit.
+    /// </summary>
     TooCostly = 10,
 
-    /// <summary>Somebody else holds the lock; nothing changed. <see cref="KvResult.Previous"/> is the holder's key, with the owner as its value.</summary>
+    /// <summary>
+    /// Somebody else holds the lock; nothing changed. <see cref="KvResult.Previous"/> is the holder's key, with the
+    /// owner as its value.
+    /// </summary>
     LockHeld = 11,
 
-    /// <summary>The fencing token does not match the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if any.</summary>
+    /// <summary>
+    /// The fencing token does not match the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes
+    /// the holder, if any.
+    /// </summary>
     FenceFailed = 12,
 
     /// <summary>A different command has already used this idempotency key; nothing changed.</summary>
@@ -51,15 +65,19 @@ public enum KvStatus : byte
     /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
     TooManyKeys = 14,
 
-    /// <summary>The idempotency key's session has ended, or the result stored for the key was discarded. The store cannot tell whether the write already ran,
-    /// so the write was refused.</summary>
+    /// <summary>
+    /// The idempotency key's session has ended, or the result stored for the key was discarded. The store cannot tell
+    /// whether the write already ran, so the write was refused.
+    /// </summary>
     SessionExpired = 15,
 
     /// <summary>The put asked to keep the key's value or lease, but the key does not exist; nothing changed.</summary>
     KeyNotFound = 16,
 
-    /// <summary>The command was executed, but its result was too long to remember or to forward. For a transaction, <see cref="KvResult.Version"/> is reused as
-    /// a flag: 1 means that a comparison failed.</summary>
+    /// <summary>
+    /// The command was executed, but its result was too long to remember or to forward. For a transaction,
+    /// <see cref="KvResult.Version"/> is reused as a flag: 1 means that a comparison failed.
+    /// </summary>
     ResultForgotten = 17,
 
     /// <summary>The caller lacks a permission; nothing changed, and nothing was looked up.</summary>
@@ -71,14 +89,18 @@ public enum KvStatus : byte
     /// <summary>The caller already has <see cref="KvLimits.MaxClientLeases"/> leases; nothing changed.</summary>
     TooManyLeases = 20,
 
-    /// <summary>The write would exceed the quota of a prefix, which is <see cref="KvResult.Quota"/>; nothing changed.</summary>
+    /// <summary>
+    /// The write would exceed the quota of a prefix, which is <see cref="KvResult.Quota"/>; nothing changed.
+    /// </summary>
     PrefixQuotaReached = 21,
 
     /// <summary>The store already has <see cref="PrefixQuota.MaxCount"/> quotas; nothing changed.</summary>
     TooManyQuotas = 22,
 
-    /// <summary>The prefix of a revert has changed since its preview; nothing changed. <see cref="KvResult.Version"/> is reused for the revision of such a
-    /// change.</summary>
+    /// <summary>
+    /// The prefix of a revert has changed since its preview; nothing changed. <see cref="KvResult.Version"/> is reused
+    /// for the revision of such a change.
+    /// </summary>
     RangeChanged = 23,
 
     /// <summary>An increment found a value that is not a decimal 64-bit integer; nothing changed.</summary>
@@ -98,8 +120,10 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// <param name="Revision">The store's revision after the command.</param>
 /// <param name="Version">For a put: the key's new version.</param>
 /// <param name="Deleted">For a delete: how many keys it removed.</param>
-/// <param name="Previous">The key's previous item, if any. The previous item is returned only if the command asked for it, or if the command's condition
-/// failed.</param>
+/// <param name="Previous">
+/// The key's previous item, if any. The previous item is returned only if the command asked for it, or if the command's
+/// condition failed.
+/// </param>
 /// <remarks>
 /// Encoded, little-endian:
 /// <code>
@@ -128,11 +152,16 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// </remarks>
 public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
 {
-    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. A result above this size is not sent to another
-    /// node.</summary>
+    /// <summary>
+    /// The longest encoded result, in bytes: its items, and a header for each operation. A result above this size is
+    /// not sent to another node.
+    /// </summary>
     public const int MaxBytes = HardLimits.MaxResultBytes + ((HardLimits.MaxPlainOperations + 1) * HeaderBytes);
 
-    /// <summary>The maximum nesting depth of a result: 128 levels of transactions, one level for a read, and one level for the read's items.</summary>
+    /// <summary>
+    /// The maximum nesting depth of a result: 128 levels of transactions, one level for a read, and one level for the
+    /// read's items.
+    /// </summary>
     internal const int MaxDepth = 130;
 
     /// <summary>The size of a result with one item, excluding the key and the value, in bytes.</summary>
@@ -151,12 +180,25 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     // The query is boxed to keep this struct small: results are copied often, and few have a deferred query.
     private readonly StrongBox<RangeQuery>? _deferred;
 
-    /// <summary>The result of each operation of a command, in order; empty if the command is a single operation.</summary>
-    public IReadOnlyList<KvResult> Parts { get => field ?? []; init; }
+    /// <summary>
+    /// The result of each operation of a command, in order; empty if the command is a single operation.
+    /// </summary>
+    public IReadOnlyList<KvResult> Parts
+    {
+        get => field ?? [];
+        init;
+    }
 
-    /// <summary>A read that was too expensive to run while applying the entry: a large range or an old revision. Replaces <see cref="Parts"/>. To get the
-    /// items, pass this query to <see cref="Reads.KvReader.Read(RangeQuery)"/> on any node that has applied the entry.</summary>
-    public RangeQuery? Deferred { get => _deferred?.Value; init => _deferred = value is { } query ? new StrongBox<RangeQuery>(query) : null; }
+    /// <summary>
+    /// A read that was too expensive to run while applying the entry: a large range or an old revision. Replaces
+    /// <see cref="Parts"/>. To get the items, pass this query to <see cref="Reads.KvReader.Read(RangeQuery)"/> on any
+    /// node that has applied the entry.
+    /// </summary>
+    public RangeQuery? Deferred
+    {
+        get => _deferred?.Value;
+        init => _deferred = value is { } query ? new StrongBox<RangeQuery>(query) : null;
+    }
 
     /// <summary>True if this result or one of its parts has a <see cref="Deferred"/> query.</summary>
     public bool HasDeferred => _deferred is not null || Parts.Any(part => part.HasDeferred);
@@ -164,11 +206,16 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>The lease that the command granted or renewed, if any.</summary>
     public LeaseGrant? Lease { get; init; }
 
-    /// <summary>The prefix quota that the write would have exceeded, or the prefix quota that the command set or removed. Null if the result involves no prefix
-    /// quota.</summary>
+    /// <summary>
+    /// The prefix quota that the write would have exceeded, or the prefix quota that the command set or removed. Null
+    /// if the result involves no prefix quota.
+    /// </summary>
     public PrefixQuota? Quota { get; init; }
 
-    /// <summary>The work that the whole request took, even if it was refused: from 0 to <see cref="KvLimits.MaxRequestCost"/>, in its unit.</summary>
+    /// <summary>
+    /// The work that the whole request took, even if it was refused: from 0 to <see cref="KvLimits.MaxRequestCost"/>,
+    /// in its unit.
+    /// </summary>
     public long Cost { get; init; }
 
     /// <summary>The length of the encoded result in bytes.</summary>
@@ -176,7 +223,10 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     {
         get
         {
-            long bytes = HeaderBytes + (Lease is null ? 0 : LeaseBytes) + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
+            long bytes =
+                HeaderBytes
+                + (Lease is null ? 0 : LeaseBytes)
+                + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
             bytes += _deferred is null ? 0 : DeferredHeaderBytes + RangeQueryCodec.Encode(_deferred.Value).Length;
             bytes += Quota?.EncodedBytes ?? 0;
             bytes += Cost == 0 ? 0 : sizeof(long);
@@ -189,24 +239,40 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
     }
 
-    /// <summary>Returns this result if its encoding fits in <paramref name="maxBytes"/>. If the result is too long, returns a short result with the status
-    /// <see cref="KvStatus.ResultForgotten"/>.</summary>
-    public KvResult LimitTo(int maxBytes)
-        => EncodedBytes <= maxBytes ? this
-            : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null) { Cost = Cost };
+    /// <summary>
+    /// Returns this result if its encoding fits in <paramref name="maxBytes"/>. If the result is too long, returns a
+    /// short result with the status <see cref="KvStatus.ResultForgotten"/>.
+    /// </summary>
+    public KvResult LimitTo(int maxBytes) =>
+        EncodedBytes <= maxBytes
+            ? this
+            : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null)
+            {
+                Cost = Cost,
+            };
 
     /// <summary>Encodes the result for the node that forwarded the command.</summary>
-    /// <exception cref="ArgumentException"><paramref name="target"/> is shorter than <see cref="EncodedBytes"/>.</exception>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="target"/> is shorter than <see cref="EncodedBytes"/>.
+    /// </exception>
     public void Write(Span<byte> target)
     {
         if (target.Length < EncodedBytes)
         {
-            throw new ArgumentException($"A result of {EncodedBytes} bytes does not fit into {target.Length}.", nameof(target));
+            throw new ArgumentException(
+                $"A result of {EncodedBytes} bytes does not fit into {target.Length}.",
+                nameof(target)
+            );
         }
 
         target[0] = Format;
         target[1] = (byte)Status;
-        target[2] = (byte)(Quota is not null ? 3 : _deferred is not null ? 2 : Previous is not null ? 1 : 0);
+        target[2] = (byte)(
+            Quota is not null ? 3
+            : _deferred is not null ? 2
+            : Previous is not null ? 1
+            : 0
+        );
         target[3] = Lease is null ? (byte)0 : LeaseFlag;
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], Parts.Count);
         target[8..].WriteFields(Revision, Version, Deleted);
@@ -250,13 +316,19 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
     /// <summary>Decodes a result; the items' memory is copied.</summary>
     /// <returns>False if the bytes are not a result.</returns>
-    public static bool TryRead(ReadOnlySpan<byte> source, out KvResult result) => TryRead(ref source, MaxDepth, out result) && source.IsEmpty;
+    public static bool TryRead(ReadOnlySpan<byte> source, out KvResult result) =>
+        TryRead(ref source, MaxDepth, out result) && source.IsEmpty;
 
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
-        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.Overflow || source[2] > 3
-            || source[3] > (LeaseFlag | CostFlag))
+        if (
+            source.Length < HeaderBytes
+            || source[0] != Format
+            || source[1] > (byte)KvStatus.Overflow
+            || source[2] > 3
+            || source[3] > (LeaseFlag | CostFlag)
+        )
         {
             return false;
         }
@@ -294,7 +366,10 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
         RangeQuery? deferred = null;
         PrefixQuota? quota = null;
-        if ((header[2] == 2 && (deferred = ReadDeferred(ref source)) is null) || (header[2] == 3 && (quota = PrefixQuota.Read(ref source)) is null))
+        if (
+            (header[2] == 2 && (deferred = ReadDeferred(ref source)) is null)
+            || (header[2] == 3 && (quota = PrefixQuota.Read(ref source)) is null)
+        )
         {
             return false;
         }
@@ -304,7 +379,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             Revision: header.FieldAt(1),
             Version: header.FieldAt(2),
             Deleted: header.FieldAt(3),
-            previous)
+            previous
+        )
         {
             Lease = lease,
             Deferred = deferred,
@@ -312,7 +388,10 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             Cost = cost,
         };
         uint partCount = BinaryPrimitives.ReadUInt32LittleEndian(header[4..]);
-        if (read is not { Revision: >= 0, Version: >= 0, Deleted: >= 0 } || !TryReadParts(ref source, partCount, depthLeft, out KvResult[]? parts))
+        if (
+            read is not { Revision: >= 0, Version: >= 0, Deleted: >= 0 }
+            || !TryReadParts(ref source, partCount, depthLeft, out KvResult[]? parts)
+        )
         {
             return false;
         }
@@ -324,10 +403,14 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static RangeQuery? ReadDeferred(ref ReadOnlySpan<byte> source)
     {
         int length = source.Length < DeferredHeaderBytes ? 0 : BinaryPrimitives.ReadInt32LittleEndian(source[4..]);
-        if (length < RangeQueryCodec.MinBytes || length > source.Length - DeferredHeaderBytes
+        if (
+            length < RangeQueryCodec.MinBytes
+            || length > source.Length - DeferredHeaderBytes
             || source[DeferredHeaderBytes] != RangeQueryCodec.Kind
             || RangeQueryCodec.Read(source.Slice(DeferredHeaderBytes, length), out RangeQuery read) is not null
-            || read.Range.Start.Length > HardLimits.MaxKeyBytes || read.Range.End?.Length > HardLimits.MaxKeyBytes + 1)
+            || read.Range.Start.Length > HardLimits.MaxKeyBytes
+            || read.Range.End?.Length > HardLimits.MaxKeyBytes + 1
+        )
         {
             return null;
         }
@@ -406,7 +489,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             CreateRevision: source.FieldAt(1),
             ModRevision: source.FieldAt(2),
             Version: source.FieldAt(3),
-            Lease: source.FieldAt(4));
+            Lease: source.FieldAt(4)
+        );
         source = rest[keyAndValue.Length..];
         return item is { CreateRevision: > 0, ModRevision: > 0, Version: > 0 };
     }

@@ -17,8 +17,11 @@ public enum KvSettingUnit
 }
 
 /// <summary>One of the cluster's settings: its name, its range, and its field in <see cref="KvLimits"/>.</summary>
-/// <remarks>Each setting's id and allowed range are part of the settings command's format. If two nodes disagreed on a setting's allowed range, they could
-/// apply the same log entry differently. Allowing more values for a setting needs a new rules version.</remarks>
+/// <remarks>
+/// Each setting's id and allowed range are part of the settings command's format. If two nodes disagreed on a setting's
+/// allowed range, they could apply the same log entry differently. Allowing more values for a setting needs a new rules
+/// version.
+/// </remarks>
 /// <param name="Id">Identifies the setting in a command. An id is never reused for another setting.</param>
 /// <param name="Name">The name that users see.</param>
 /// <param name="Unit">The unit of the setting's value.</param>
@@ -26,31 +29,130 @@ public enum KvSettingUnit
 /// <param name="Max">The largest allowed value.</param>
 /// <param name="ValueIn">Reads the setting's value from the given limits.</param>
 /// <param name="Change">Returns a copy of the limits with a new value, which must be in the setting's range.</param>
-public sealed record KvSetting(int Id, string Name, KvSettingUnit Unit, long Min, long Max, Func<KvLimits, long> ValueIn, Func<KvLimits, long, KvLimits> Change)
+public sealed record KvSetting(
+    int Id,
+    string Name,
+    KvSettingUnit Unit,
+    long Min,
+    long Max,
+    Func<KvLimits, long> ValueIn,
+    Func<KvLimits, long, KvLimits> Change
+)
 {
     /// <summary>All settings, ordered by id.</summary>
     public static IReadOnlyList<KvSetting> All { get; } =
     [
-        new(1, "quotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.QuotaBytes,
-            (limits, value) => limits with { QuotaBytes = value }) { AllowsNone = true },
-        new(2, "keyBytesMax", KvSettingUnit.Bytes, 1, HardLimits.MaxKeyBytes, limits => limits.MaxKeyBytes,
-            (limits, value) => limits with { MaxKeyBytes = (int)value }),
-        new(3, "valueBytesMax", KvSettingUnit.Bytes, 1, HardLimits.MaxValueBytes, limits => limits.MaxValueBytes,
-            (limits, value) => limits with { MaxValueBytes = (int)value }),
-        new(4, "requestCostMax", KvSettingUnit.Count, 1, 1_000_000_000, limits => limits.MaxRequestCost,
-            (limits, value) => limits with { MaxRequestCost = (int)value }),
-        new(5, "historyAge", KvSettingUnit.Milliseconds, 0, 365L * 24 * 3_600_000, limits => limits.HistoryAgeMs,
-            (limits, value) => limits with { HistoryAgeMs = value }) { AllowsNone = true },
-        new(6, "historyPercent", KvSettingUnit.Percent, 0, 90, limits => limits.HistoryPercent, (limits, value) => limits with { HistoryPercent = (int)value }),
-        new(7, "historyRevisionsMin", KvSettingUnit.Count, 0, 1_000_000, limits => limits.MinHistoryRevisions,
-            (limits, value) => limits with { MinHistoryRevisions = value }),
-        new(8, "readOnly", KvSettingUnit.Count, 0, 1, limits => limits.IsReadOnly ? 1 : 0, (limits, value) => limits with { IsReadOnly = value != 0 }),
-        new(9, "clientLeasesMax", KvSettingUnit.Count, 0, 10_000_000, limits => limits.MaxClientLeases,
-            (limits, value) => limits with { MaxClientLeases = (int)value }),
-        new(10, "memoryQuotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.MemoryQuotaBytes,
-            (limits, value) => limits with { MemoryQuotaBytes = value }) { IsAutomatic = true },
-        new(11, "reserved", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.Reserved,
-            (limits, value) => limits with { Reserved = value }) { IsAutomatic = true },
+        new(
+            1,
+            "quotaBytes",
+            KvSettingUnit.Bytes,
+            16L << 10,
+            1L << 50,
+            limits => limits.QuotaBytes,
+            (limits, value) => limits with { QuotaBytes = value }
+        )
+        {
+            AllowsNone = true,
+        },
+        new(
+            2,
+            "keyBytesMax",
+            KvSettingUnit.Bytes,
+            1,
+            HardLimits.MaxKeyBytes,
+            limits => limits.MaxKeyBytes,
+            (limits, value) => limits with { MaxKeyBytes = (int)value }
+        ),
+        new(
+            3,
+            "valueBytesMax",
+            KvSettingUnit.Bytes,
+            1,
+            HardLimits.MaxValueBytes,
+            limits => limits.MaxValueBytes,
+            (limits, value) => limits with { MaxValueBytes = (int)value }
+        ),
+        new(
+            4,
+            "requestCostMax",
+            KvSettingUnit.Count,
+            1,
+            1_000_000_000,
+            limits => limits.MaxRequestCost,
+            (limits, value) => limits with { MaxRequestCost = (int)value }
+        ),
+        new(
+            5,
+            "historyAge",
+            KvSettingUnit.Milliseconds,
+            0,
+            365L * 24 * 3_600_000,
+            limits => limits.HistoryAgeMs,
+            (limits, value) => limits with { HistoryAgeMs = value }
+        )
+        {
+            AllowsNone = true,
+        },
+        new(
+            6,
+            "historyPercent",
+            KvSettingUnit.Percent,
+            0,
+            90,
+            limits => limits.HistoryPercent,
+            (limits, value) => limits with { HistoryPercent = (int)value }
+        ),
+        new(
+            7,
+            "historyRevisionsMin",
+            KvSettingUnit.Count,
+            0,
+            1_000_000,
+            limits => limits.MinHistoryRevisions,
+            (limits, value) => limits with { MinHistoryRevisions = value }
+        ),
+        new(
+            8,
+            "readOnly",
+            KvSettingUnit.Count,
+            0,
+            1,
+            limits => limits.IsReadOnly ? 1 : 0,
+            (limits, value) => limits with { IsReadOnly = value != 0 }
+        ),
+        new(
+            9,
+            "clientLeasesMax",
+            KvSettingUnit.Count,
+            0,
+            10_000_000,
+            limits => limits.MaxClientLeases,
+            (limits, value) => limits with { MaxClientLeases = (int)value }
+        ),
+        new(
+            10,
+            "memoryQuotaBytes",
+            KvSettingUnit.Bytes,
+            16L << 10,
+            1L << 50,
+            limits => limits.MemoryQuotaBytes,
+            (limits, value) => limits with { MemoryQuotaBytes = value }
+        )
+        {
+            IsAutomatic = true,
+        },
+        new(
+            11,
+            "reserved",
+            KvSettingUnit.Bytes,
+            16L << 10,
+            1L << 50,
+            limits => limits.Reserved,
+            (limits, value) => limits with { Reserved = value }
+        )
+        {
+            IsAutomatic = true,
+        },
     ];
 
     /// <summary>True if the value may also be <see cref="KvLimits.None"/>.</summary>

@@ -1,7 +1,10 @@
 namespace RaftStore.Kv;
 
-/// <summary>Counts the range checks during one hold of a store's lock. Permissions, quotas and watches all check keys against ranges, so the count shows work
-/// that grows with their number. The simulator needs it, because on its one thread nobody ever waits for the lock. A server leaves it off.</summary>
+/// <summary>
+/// Counts the range checks during one hold of a store's lock. Permissions, quotas and watches all check keys against
+/// ranges, so the count shows work that grows with their number. The simulator needs it, because on its one thread
+/// nobody ever waits for the lock. A server leaves it off.
+/// </summary>
 internal static class LockMeter
 {
     [ThreadStatic]

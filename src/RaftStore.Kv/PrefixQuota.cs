@@ -2,9 +2,14 @@ using System.Text.Unicode;
 
 namespace RaftStore.Kv;
 
-/// <summary>The quota of a prefix, and its usage. Usage counts the live keys that begin with the prefix, and their values. History does not count.</summary>
-/// <param name="Prefix">The key prefix, which may contain any bytes and is at most <see cref="MaxPrefixBytes"/> long. The empty prefix covers every
-/// key.</param>
+/// <summary>
+/// The quota of a prefix, and its usage. Usage counts the live keys that begin with the prefix, and their values.
+/// History does not count.
+/// </summary>
+/// <param name="Prefix">
+/// The key prefix, which may contain any bytes and is at most <see cref="MaxPrefixBytes"/> long. The empty prefix
+/// covers every key.
+/// </param>
 /// <param name="MaxBytes">The limit on the bytes of keys and values, or <see cref="KvLimits.None"/>.</param>
 /// <param name="MaxKeys">The limit on the number of keys, or <see cref="KvLimits.None"/>.</param>
 /// <remarks>
@@ -19,39 +24,67 @@ namespace RaftStore.Kv;
 /// 52  the prefix
 /// </code>
 /// </remarks>
-public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, long MaxKeys, long UsedBytes = 0, long UsedKeys = 0)
+public sealed record PrefixQuota(
+    ReadOnlyMemory<byte> Prefix,
+    long MaxBytes,
+    long MaxKeys,
+    long UsedBytes = 0,
+    long UsedKeys = 0
+)
 {
-    /// <summary>The maximum number of quotas. Each quota adds up to five series to the metrics, and a record to each file of archived changes.</summary>
+    /// <summary>
+    /// The maximum number of quotas. Each quota adds up to five series to the metrics, and a record to each file of
+    /// archived changes.
+    /// </summary>
     public const int MaxCount = 4096;
 
-    /// <summary>The longest prefix, in bytes. Even with the maximum number of quotas, the prefixes total at most 1 MiB.</summary>
+    /// <summary>
+    /// The longest prefix, in bytes. Even with the maximum number of quotas, the prefixes total at most 1 MiB.
+    /// </summary>
     public const int MaxPrefixBytes = 256;
 
     private const int HeaderBytes = 52;
 
-    /// <summary>How many writes the quota has refused since this node loaded its state. This counter is not replicated.</summary>
+    /// <summary>
+    /// How many writes the quota has refused since this node loaded its state. This counter is not replicated.
+    /// </summary>
     public long Refusals { get; init; }
 
-    /// <summary>The prefix as text, for messages and metrics. Control characters, quotes, '%' and '\' are percent-encoded. Bytes above 127 are also
-    /// percent-encoded if the prefix is not valid UTF-8.</summary>
+    /// <summary>
+    /// The prefix as text, for messages and metrics. Control characters, quotes, '%' and '\' are percent-encoded. Bytes
+    /// above 127 are also percent-encoded if the prefix is not valid UTF-8.
+    /// </summary>
     public string Name
     {
         get
         {
             bool isText = Utf8.IsValid(Prefix.Span);
             bool IsEscaped(byte part) => part is < 32 or 127 || "\"'%\\"u8.Contains(part) || (part > 127 && !isText);
-            return Encoding.UTF8.GetString(
-                [.. Prefix.ToArray().SelectMany(part => IsEscaped(part) ? Encoding.ASCII.GetBytes($"%{Convert.ToHexString([part])}") : [part])]);
+            return Encoding.UTF8.GetString([
+                .. Prefix
+                    .ToArray()
+                    .SelectMany(part =>
+                        IsEscaped(part) ? Encoding.ASCII.GetBytes($"%{Convert.ToHexString([part])}") : [part]
+                    ),
+            ]);
         }
     }
 
-    /// <summary>Zero, unless the quota comes from a snapshot of 1.0.0-rc.1. The snapshot's hash covers these bytes, so they are kept.</summary>
+    /// <summary>
+    /// Zero, unless the quota comes from a snapshot of 1.0.0-rc.1. The snapshot's hash covers these bytes, so they are
+    /// kept.
+    /// </summary>
     internal UInt128 Reserved { get; init; }
 
     /// <summary>False if the quota limits nothing.</summary>
     internal bool HasLimit => MaxBytes != KvLimits.None || MaxKeys != KvLimits.None;
 
-    internal bool IsValid => Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys);
+    internal bool IsValid =>
+        Prefix.Length <= MaxPrefixBytes
+        && IsNumber(MaxBytes)
+        && IsNumber(MaxKeys)
+        && IsNumber(UsedBytes)
+        && IsNumber(UsedKeys);
 
     internal int EncodedBytes => HeaderBytes + Prefix.Length;
 
@@ -59,7 +92,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <returns>Null if the bytes are not a quota.</returns>
     internal static PrefixQuota? Read(ref ReadOnlySpan<byte> source)
     {
-        long length = source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[48..]);
+        long length =
+            source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[48..]);
         if (length > Math.Min(MaxPrefixBytes, source.Length - HeaderBytes))
         {
             return null;
@@ -70,7 +104,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
             MaxBytes: source.FieldAt(0),
             MaxKeys: source.FieldAt(1),
             UsedBytes: source.FieldAt(2),
-            UsedKeys: source.FieldAt(3))
+            UsedKeys: source.FieldAt(3)
+        )
         {
             Reserved = BinaryPrimitives.ReadUInt128LittleEndian(source[32..]),
         };

@@ -1,6 +1,9 @@
 namespace RaftStore.Kv;
 
-/// <summary>Spreads the bookkeeping of readers over the processors, so that they seldom share a lock or a cache line. No result depends on a stripe.</summary>
+/// <summary>
+/// Spreads the bookkeeping of readers over the processors, so that they seldom share a lock or a cache line. No result
+/// depends on a stripe.
+/// </summary>
 internal static class ProcessorStripes
 {
     /// <summary>The number of stripes. It is limited, because the apply thread visits them all.</summary>

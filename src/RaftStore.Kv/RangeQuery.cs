@@ -35,8 +35,11 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>A <see cref="KvResult.Deferred"/> read sees the changes of <see cref="Revision"/> only up to this ordinal (position within the revision). An
-    /// ordinal of -1 hides all changes of that revision. Null if the read is not deferred.</summary>
+    /// <summary>
+    /// A <see cref="KvResult.Deferred"/> read sees the changes of <see cref="Revision"/> only up to this ordinal
+    /// (position within the revision). An ordinal of -1 hides all changes of that revision. Null if the read is not
+    /// deferred.
+    /// </summary>
     internal int? LastOrdinal { get; init; }
 
     /// <summary>Maximum number of items; 0 for all.</summary>
@@ -60,8 +63,12 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>Selects only items whose mod revision is within these bounds.</summary>
     public RevisionBounds Modified { get; init; }
 
-    /// <summary>True if the query reads the current keys in ascending order without filters, so that a scan can stop at the limit.</summary>
-    public bool IsSimple => Revision == 0 && Order == RangeSortOrder.Key && !IsDescending && Created == default && Modified == default;
+    /// <summary>
+    /// True if the query reads the current keys in ascending order without filters, so that a scan can stop at the
+    /// limit.
+    /// </summary>
+    public bool IsSimple =>
+        Revision == 0 && Order == RangeSortOrder.Key && !IsDescending && Created == default && Modified == default;
 
     /// <summary>How many keys the query has to read if its range has this many.</summary>
     internal long KeysToRead(long count)

@@ -1,6 +1,8 @@
 namespace RaftStore.Kv;
 
-/// <summary>The bytes of a <see cref="RangeQuery"/>: a read in a transaction, or a deferred read in a <see cref="KvResult"/>.</summary>
+/// <summary>
+/// The bytes of a <see cref="RangeQuery"/>: a read in a transaction, or a deferred read in a <see cref="KvResult"/>.
+/// </summary>
 /// <remarks>
 /// <code>
 ///  0  kind 6, format 1, flags (bit 0: the range has an end, 1: keys only, 2: only count, 3: descending, 4 to 6: the order), 0
@@ -39,13 +41,19 @@ internal static class RangeQueryCodec
         ArgumentOutOfRangeException.ThrowIfGreaterThan(start.Length, HardLimits.MaxKeyBytes);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(end.Length, HardLimits.MaxKeyBytes + 1);
         byte[] command = new byte[HeaderBytes + start.Length + end.Length];
-        int flags = (query.Range.End is null ? 0 : HasEndFlag) | (query.KeysOnly ? KeysOnlyFlag : 0) | (query.CountOnly ? CountOnlyFlag : 0)
-            | (query.IsDescending ? DescendingFlag : 0) | ((int)query.Order << OrderShift);
+        int flags =
+            (query.Range.End is null ? 0 : HasEndFlag)
+            | (query.KeysOnly ? KeysOnlyFlag : 0)
+            | (query.CountOnly ? CountOnlyFlag : 0)
+            | (query.IsDescending ? DescendingFlag : 0)
+            | ((int)query.Order << OrderShift);
         (command[0], command[1], command[2]) = (Kind, Format, (byte)flags);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), start.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), end.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(12), query.Limit);
-        command.AsSpan(NumbersAt).WriteFields(query.Revision, query.Created.Min, query.Created.Max, query.Modified.Min, query.Modified.Max);
+        command
+            .AsSpan(NumbersAt)
+            .WriteFields(query.Revision, query.Created.Min, query.Created.Max, query.Modified.Min, query.Modified.Max);
         start.CopyTo(command.AsSpan(HeaderBytes));
         end.CopyTo(command.AsSpan(HeaderBytes + start.Length));
         return command;
@@ -65,7 +73,12 @@ internal static class RangeQueryCodec
         int limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]);
         bool hasEnd = (bytes[2] & HasEndFlag) != 0;
         int restBytes = bytes.Length - HeaderBytes;
-        if (startBytes + endBytes != restBytes || (!hasEnd && endBytes != 0) || limit < 0 || bytes[NumbersAt..].FieldAt(0) < 0)
+        if (
+            startBytes + endBytes != restBytes
+            || (!hasEnd && endBytes != 0)
+            || limit < 0
+            || bytes[NumbersAt..].FieldAt(0) < 0
+        )
         {
             return $"a read of {limit} keys claims a start of {startBytes} and an end of {endBytes} bytes, but {restBytes} bytes follow";
         }

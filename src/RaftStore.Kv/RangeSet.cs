@@ -1,6 +1,9 @@
 namespace RaftStore.Kv;
 
-/// <summary>A union of key ranges. Overlapping and adjacent ranges are merged, so several ranges together can cover a queried range.</summary>
+/// <summary>
+/// A union of key ranges. Overlapping and adjacent ranges are merged, so several ranges together can cover a queried
+/// range.
+/// </summary>
 internal sealed class RangeSet
 {
     /// <summary>The ranges in order. No two ranges overlap or are adjacent.</summary>
@@ -9,13 +12,21 @@ internal sealed class RangeSet
     internal RangeSet(IEnumerable<KeyRange> ranges)
     {
         List<KeyRange> parts = [];
-        foreach (KeyRange next in ranges.Where(range => !range.IsEmpty).Select(FromFirstKey).OrderBy(range => range.Start, KeyOrder.Instance))
+        foreach (
+            KeyRange next in ranges
+                .Where(range => !range.IsEmpty)
+                .Select(FromFirstKey)
+                .OrderBy(range => range.Start, KeyOrder.Instance)
+        )
         {
             if (parts.Count == 0 || (parts[^1].End is { } end && next.Start.Span.SequenceCompareTo(end.Span) > 0))
             {
                 parts.Add(next);
             }
-            else if (parts[^1].End is { } before && (next.End is not { } after || after.Span.SequenceCompareTo(before.Span) > 0))
+            else if (
+                parts[^1].End is { } before
+                && (next.End is not { } after || after.Span.SequenceCompareTo(before.Span) > 0)
+            )
             {
                 parts[^1] = parts[^1] with { End = next.End };
             }
@@ -27,13 +38,19 @@ internal sealed class RangeSet
     /// <summary>The number of ranges, after merging.</summary>
     internal int Count => _parts.Length;
 
-    /// <summary>The smallest possible key is <c>0x00</c>, so a range that starts at <c>0x00</c> equals a range with no lower bound.</summary>
-    private static KeyRange FromFirstKey(KeyRange range) => range.Start.Span is [0] ? range with { Start = default } : range;
+    /// <summary>
+    /// The smallest possible key is <c>0x00</c>, so a range that starts at <c>0x00</c> equals a range with no lower
+    /// bound.
+    /// </summary>
+    private static KeyRange FromFirstKey(KeyRange range) =>
+        range.Start.Span is [0] ? range with { Start = default } : range;
 
     /// <summary>True if the set contains the key.</summary>
     internal bool Contains(ReadOnlySpan<byte> key) => Find(key) is { } part && part.Contains(key);
 
-    /// <summary>True if the set contains every key of the range. An empty range is treated as the single key at its start.</summary>
+    /// <summary>
+    /// True if the set contains every key of the range. An empty range is treated as the single key at its start.
+    /// </summary>
     internal bool Contains(KeyRange range)
     {
         if (range.IsEmpty || Find(range.Start.Span) is not { } part)
@@ -47,7 +64,11 @@ internal sealed class RangeSet
     /// <summary>The parts of the set that lie within a range, in order.</summary>
     internal IEnumerable<KeyRange> Within(KeyRange range)
     {
-        for (int i = Math.Max(0, CountUpTo(range.Start.Span) - 1); i < _parts.Length && !(range with { Start = _parts[i].Start }).IsEmpty; i++)
+        for (
+            int i = Math.Max(0, CountUpTo(range.Start.Span) - 1);
+            i < _parts.Length && !(range with { Start = _parts[i].Start }).IsEmpty;
+            i++
+        )
         {
             KeyRange part = range.Contains(_parts[i].Start.Span) ? _parts[i] : _parts[i] with { Start = range.Start };
             if (!part.IsEmpty)

@@ -1,15 +1,22 @@
 namespace RaftStore.Kv;
 
-/// <summary>The one version number of the rules by which entries are applied, of the stored formats, and of the peer protocol. The version is part of the
-/// replicated state, and only <see cref="Commands.UpgradeRulesCommand"/> raises it. When any build replays the log, each entry is applied under the same rules
-/// as the first time.</summary>
+/// <summary>
+/// The one version number of the rules by which entries are applied, of the stored formats, and of the peer protocol.
+/// The version is part of the replicated state, and only <see cref="Commands.UpgradeRulesCommand"/> raises it. When any
+/// build replays the log, each entry is applied under the same rules as the first time.
+/// </summary>
 /// <remarks>Every incompatible change needs a new version. <c>COMMANDS.md</c> lists the steps.</remarks>
 public enum RulesVersion
 {
-    /// <summary>The log has not named its rules yet. The first command of every log is an <see cref="Commands.UpgradeRulesCommand"/>.</summary>
+    /// <summary>
+    /// The log has not named its rules yet. The first command of every log is an
+    /// <see cref="Commands.UpgradeRulesCommand"/>.
+    /// </summary>
     None = 0,
 
-    /// <summary>The version of 1.0.0-rc.1. Every later build restores its snapshot files, but no node runs under these rules.</summary>
+    /// <summary>
+    /// The version of 1.0.0-rc.1. Every later build restores its snapshot files, but no node runs under these rules.
+    /// </summary>
     OldestRestorable = 16,
 
     /// <summary>The oldest version that this build runs. Data directories of older versions are refused.</summary>

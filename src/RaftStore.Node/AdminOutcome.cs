@@ -1,6 +1,8 @@
 namespace RaftStore.Node;
 
-/// <summary>The result of a membership change or a leadership transfer. The numbers are part of the wire format.</summary>
+/// <summary>
+/// The result of a membership change or a leadership transfer. The numbers are part of the wire format.
+/// </summary>
 public enum AdminResult
 {
     /// <summary>The change was made, and a majority has committed it.</summary>
@@ -9,7 +11,9 @@ public enum AdminResult
     /// <summary>There was nothing to do.</summary>
     Unchanged = 1,
 
-    /// <summary>No leader was found in time, or an earlier change did not finish in time. Nothing was changed.</summary>
+    /// <summary>
+    /// No leader was found in time, or an earlier change did not finish in time. Nothing was changed.
+    /// </summary>
     TimedOut = 2,
 
     /// <summary>The outcome is unknown: the change may have been made, or may still be made later.</summary>
@@ -21,7 +25,9 @@ public enum AdminResult
     /// <summary>There is no such member.</summary>
     NoSuchMember = 5,
 
-    /// <summary>The requested name or peer address belongs to another member (<see cref="AdminOutcome.Member"/>).</summary>
+    /// <summary>
+    /// The requested name or peer address belongs to another member (<see cref="AdminOutcome.Member"/>).
+    /// </summary>
     NameOrAddressTaken = 6,
 
     /// <summary>A node with a different data directory already uses the member's id.</summary>
@@ -33,7 +39,9 @@ public enum AdminResult
     /// <summary>The learner is too far behind, or does not respond.</summary>
     NotCaughtUp = 9,
 
-    /// <summary>Too few of the remaining voters are reachable, or the cluster would shrink from two voters to one.</summary>
+    /// <summary>
+    /// Too few of the remaining voters are reachable, or the cluster would shrink from two voters to one.
+    /// </summary>
     WouldLoseQuorum = 10,
 
     /// <summary>No voter would remain.</summary>
@@ -54,8 +62,10 @@ public enum AdminResult
     /// <summary>The learner has too little memory for the store, or a full disk.</summary>
     TooSmall = 16,
 
-    /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This result is never sent to another
-    /// node.</summary>
+    /// <summary>
+    /// The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This
+    /// result is never sent to another node.
+    /// </summary>
     NoLeader = 17,
 }
 

@@ -1,15 +1,32 @@
 namespace RaftStore.Node;
 
 /// <summary>The leader's view of the cluster, or this node's own view if there is no leader.</summary>
-/// <param name="FromLeader">True if the view comes from the leader. Only the leader knows the other members' progress.</param>
-public sealed record ClusterView(bool FromLeader, NodeId Leader, long Term, long CommitIndex, IReadOnlyList<ClusterMemberView> Members);
+/// <param name="FromLeader">
+/// True if the view comes from the leader. Only the leader knows the other members' progress.
+/// </param>
+public sealed record ClusterView(
+    bool FromLeader,
+    NodeId Leader,
+    long Term,
+    long CommitIndex,
+    IReadOnlyList<ClusterMemberView> Members
+);
 
 /// <summary>One member of a <see cref="ClusterView"/>; -1 means unknown.</summary>
 /// <param name="IsVoter">False for a learner.</param>
 /// <param name="IsCaughtUp">For a learner: whether the leader could promote it now.</param>
-/// <param name="Snapshot">Progress of the snapshot that the leader is sending to this member; null if there is none.</param>
+/// <param name="Snapshot">
+/// Progress of the snapshot that the leader is sending to this member; null if there is none.
+/// </param>
 public sealed record ClusterMemberView(
-    Member Member, bool IsVoter, bool IsCaughtUp, long MatchIndex, long AppliedIndex, long LastContactMs, SnapshotTransfer? Snapshot = null)
+    Member Member,
+    bool IsVoter,
+    bool IsCaughtUp,
+    long MatchIndex,
+    long AppliedIndex,
+    long LastContactMs,
+    SnapshotTransfer? Snapshot = null
+)
 {
     /// <summary>Whether the member has free disk space and memory, according to its last report.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;

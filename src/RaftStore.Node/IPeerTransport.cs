@@ -13,21 +13,30 @@ public enum PeerChannel
     Snapshot = 2,
 }
 
-/// <summary>The network between members; simulations replace it. The transport treats frames as opaque. Frames may be lost, or reordered after a reconnect, but
-/// are never modified.</summary>
+/// <summary>
+/// The network between members; simulations replace it. The transport treats frames as opaque. Frames may be lost, or
+/// reordered after a reconnect, but are never modified.
+/// </summary>
 public interface IPeerTransport
 {
     /// <summary>Queues a frame. Never blocks. Event loop only.</summary>
     /// <returns>False if the frame was dropped, because there is no connection or its queue is full.</returns>
     bool Send(NodeId to, PeerChannel channel, PeerFrame frame);
 
-    /// <summary>Tells the transport that the configuration has changed, so that it connects to the new members. Removed members stay connected for a while, so
-    /// that they can learn of their removal. Never blocks. Event loop only.</summary>
+    /// <summary>
+    /// Tells the transport that the configuration has changed, so that it connects to the new members. Removed members
+    /// stay connected for a while, so that they can learn of their removal. Never blocks. Event loop only.
+    /// </summary>
     void Follow(Configuration configuration);
 }
 
-/// <summary>One frame: an encoded head, followed by batches of log entries that are sent without being copied.</summary>
-/// <param name="Head">The start of the frame, with its length and checksum. The checksum covers only the head; each batch has its own checksum.</param>
+/// <summary>
+/// One frame: an encoded head, followed by batches of log entries that are sent without being copied.
+/// </summary>
+/// <param name="Head">
+/// The start of the frame, with its length and checksum. The checksum covers only the head; each batch has its own
+/// checksum.
+/// </param>
 /// <param name="Batches">The batches of log entries that follow the frame's head; most frames have none.</param>
 public readonly record struct PeerFrame(ReadOnlyMemory<byte> Head, ImmutableArray<EntryBatch> Batches)
 {

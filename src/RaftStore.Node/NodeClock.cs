@@ -1,7 +1,9 @@
 namespace RaftStore.Node;
 
-/// <summary>A node's clock: monotonic milliseconds, normally at the speed of the machine's clock. All of a node's deadlines are times on this clock. Any thread
-/// may read the clock.</summary>
+/// <summary>
+/// A node's clock: monotonic milliseconds, normally at the speed of the machine's clock. All of a node's deadlines are
+/// times on this clock. Any thread may read the clock.
+/// </summary>
 /// <param name="time">The machine's clock; null for the real one.</param>
 public sealed class NodeClock(TimeProvider? time = null)
 {
@@ -23,8 +25,13 @@ public sealed class NodeClock(TimeProvider? time = null)
     /// <summary>The time on this clock, in milliseconds. It never goes backwards.</summary>
     public long NowMs => Volatile.Read(ref _segment).At(MonotonicMs(Time));
 
-    /// <summary>The clock's speed relative to the machine's: 1.2 is 20% faster. Changing the speed does not change the current time.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">The value is below <see cref="MinFactor"/> or above <see cref="MaxFactor"/>.</exception>
+    /// <summary>
+    /// The clock's speed relative to the machine's: 1.2 is 20% faster. Changing the speed does not change the current
+    /// time.
+    /// </summary>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The value is below <see cref="MinFactor"/> or above <see cref="MaxFactor"/>.
+    /// </exception>
     public double Factor
     {
         get => Volatile.Read(ref _segment).Factor;
@@ -32,7 +39,11 @@ public sealed class NodeClock(TimeProvider? time = null)
         {
             if (!(value is >= MinFactor and <= MaxFactor))
             {
-                throw new ArgumentOutOfRangeException(nameof(value), value, $"The speed must be from {MinFactor} to {MaxFactor} times the machine's.");
+                throw new ArgumentOutOfRangeException(
+                    nameof(value),
+                    value,
+                    $"The speed must be from {MinFactor} to {MaxFactor} times the machine's."
+                );
             }
 
             lock (_gate)
@@ -43,8 +54,10 @@ public sealed class NodeClock(TimeProvider? time = null)
         }
     }
 
-    /// <summary>The machine's time of day in milliseconds since 1970, minus <see cref="NowMs"/>. It is constant unless one of the clocks steps or
-    /// drifts.</summary>
+    /// <summary>
+    /// The machine's time of day in milliseconds since 1970, minus <see cref="NowMs"/>. It is constant unless one of
+    /// the clocks steps or drifts.
+    /// </summary>
     public long TimeOfDayOffsetMs() => Time.GetUtcNow().ToUnixTimeMilliseconds() - NowMs;
 
     internal static long MonotonicMs(TimeProvider time) => time.GetTimestamp() / (time.TimestampFrequency / 1000);

@@ -1,7 +1,9 @@
 namespace RaftStore.Node;
 
-/// <summary>A node's counters since its start, for metrics. Only the event loop sets them. Any thread may read them, but may see slightly stale
-/// values.</summary>
+/// <summary>
+/// A node's counters since its start, for metrics. Only the event loop sets them. Any thread may read them, but may see
+/// slightly stale values.
+/// </summary>
 public sealed class NodeCounters
 {
     private long _framesDropped;
@@ -31,7 +33,9 @@ public sealed class NodeCounters
     /// <summary>Writes proposed for other members.</summary>
     public long ForwardedWritesServed { get; internal set; }
 
-    /// <summary>Forwarded writes that were retried after the log showed that the earlier attempt had not committed.</summary>
+    /// <summary>
+    /// Forwarded writes that were retried after the log showed that the earlier attempt had not committed.
+    /// </summary>
     public long ForwardedWritesRetried { get; internal set; }
 
     /// <summary>Writes refused because a queue, a table or the disk was full.</summary>
@@ -40,7 +44,9 @@ public sealed class NodeCounters
     /// <summary>Writes that timed out.</summary>
     public long TimedOutWrites { get; internal set; }
 
-    /// <summary>Local writes that failed in the event loop: they were not applied, or their outcome is unknown.</summary>
+    /// <summary>
+    /// Local writes that failed in the event loop: they were not applied, or their outcome is unknown.
+    /// </summary>
     public long FailedWrites { get; internal set; }
 
     /// <summary>Frames passed to the transport.</summary>
@@ -52,7 +58,9 @@ public sealed class NodeCounters
     /// <summary>Frames that were malformed or not from a member.</summary>
     public long FramesRefused => _framesRefused;
 
-    /// <summary>AppendEntries refused because this node's disk was full or too many entries were waiting to be applied.</summary>
+    /// <summary>
+    /// AppendEntries refused because this node's disk was full or too many entries were waiting to be applied.
+    /// </summary>
     public long AppendsDropped { get; internal set; }
 
     /// <summary>Elections that this node started.</summary>

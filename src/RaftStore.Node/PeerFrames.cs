@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Node;
 
-/// <summary>The header that all frames share. The frame bodies are described in <c>WIRE.md</c> and implemented in <c>Codec/</c>.</summary>
+/// <summary>
+/// The header that all frames share. The frame bodies are described in <c>WIRE.md</c> and implemented in <c>Codec/</c>.
+/// </summary>
 /// <remarks>
 /// Little-endian:
 /// <code>

@@ -1,7 +1,9 @@
 namespace RaftStore.Node;
 
-/// <summary>The finalizer of SplitMix64, in which every input bit affects every output bit. Unlike <see cref="HashCode"/>, it is the same in every
-/// process.</summary>
+/// <summary>
+/// The finalizer of SplitMix64, in which every input bit affects every output bit. Unlike <see cref="HashCode"/>, it is
+/// the same in every process.
+/// </summary>
 internal static class SplitMix64
 {
     public static ulong Mix(ulong value)

@@ -43,8 +43,10 @@ public enum RefusalReason
     /// <summary>The deadline passed.</summary>
     TimedOut,
 
-    /// <summary>The command would take the store over this node's own size limit (<c>--quota</c>). The server checks the node's quota before it passes a
-    /// command to the replica.</summary>
+    /// <summary>
+    /// The command would take the store over this node's own size limit (<c>--quota</c>). The server checks the node's
+    /// quota before it passes a command to the replica.
+    /// </summary>
     NodeQuota,
 
     /// <summary>This node's files are not at their paths.</summary>

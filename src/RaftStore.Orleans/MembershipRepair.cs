@@ -1,10 +1,16 @@
 namespace RaftStore.Orleans;
 
-/// <summary>Brings the membership table up to date after a restore of the store (ADR 46). A backup has an old version, lacks the silos that joined later, and
-/// shows dead silos as active. Orleans ignores a table with an old version, and stops a silo that is missing from a newer one.</summary>
-/// <remarks>Thread-safe. Each silo watches the table, and merges the last one that it saw into the restored one. A silo's status only ever advances, so the
-/// merges can run in any order.</remarks>
-internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, Keyspace silos, ByteSequence versionKey) : IDisposable
+/// <summary>
+/// Brings the membership table up to date after a restore of the store (ADR 46). A backup has an old version, lacks the
+/// silos that joined later, and shows dead silos as active. Orleans ignores a table with an old version, and stops a
+/// silo that is missing from a newer one.
+/// </summary>
+/// <remarks>
+/// Thread-safe. Each silo watches the table, and merges the last one that it saw into the restored one. A silo's status
+/// only ever advances, so the merges can run in any order.
+/// </remarks>
+internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, Keyspace silos, ByteSequence versionKey)
+    : IDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
@@ -41,12 +47,20 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
         }
     }
 
-    /// <summary>Remembers this silo's own write at once, because the store may fail before the watch reports it.</summary>
+    /// <summary>
+    /// Remembers this silo's own write at once, because the store may fail before the watch reports it.
+    /// </summary>
     public void Wrote(long revision, params StoreEntry[] entries)
     {
         if (_seen is { } seen)
         {
-            Remember(new SeenTable(client.Cluster?.ClusterId, revision, entries.UnionBy(seen.Entries.Values, entry => entry.Key).ToDictionary(one => one.Key)));
+            Remember(
+                new SeenTable(
+                    client.Cluster?.ClusterId,
+                    revision,
+                    entries.UnionBy(seen.Entries.Values, entry => entry.Key).ToDictionary(one => one.Key)
+                )
+            );
         }
     }
 
@@ -57,7 +71,8 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
     {
         lock (_gate)
         {
-            _seen = _seen is null || (_seen.Cluster == table.Cluster && _seen.Revision <= table.Revision) ? table : _seen;
+            _seen =
+                _seen is null || (_seen.Cluster == table.Cluster && _seen.Revision <= table.Revision) ? table : _seen;
             return _seen.Cluster == table.Cluster;
         }
     }
@@ -92,7 +107,11 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
 
     /// <summary>Writes the rows first and the version last, so that no new version shows an incomplete table.</summary>
     /// <returns>The revision of the new version; null if another silo changed the table meanwhile.</returns>
-    private async Task<long?> TryMergeAsync(SeenTable seen, Dictionary<ByteSequence, StoreEntry> restored, CancellationToken cancellationToken)
+    private async Task<long?> TryMergeAsync(
+        SeenTable seen,
+        Dictionary<ByteSequence, StoreEntry> restored,
+        CancellationToken cancellationToken
+    )
     {
         foreach (ByteSequence key in seen.Entries.Keys.Union(restored.Keys).Where(silos.Contains))
         {
@@ -101,22 +120,37 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
             // An old row that this silo no longer has was cleaned up, and only dead silos are cleaned up.
             SiloRow? latest = RowOf(seen.Entries.GetValueOrDefault(key))
                 ?? (stored!.ModRevision <= seen.Revision ? RowOf(stored)! with { Status = SiloStatus.Dead } : null);
-            if (latest?.Status > (RowOf(stored)?.Status ?? SiloStatus.None) && !(await IfUnchanged(key).Put(key, latest!, RowJson.Default.SiloRow)
-                .CommitAsync(cancellationToken).ConfigureAwait(false)).Succeeded)
+            if (
+                latest?.Status > (RowOf(stored)?.Status ?? SiloStatus.None)
+                && !(
+                    await IfUnchanged(key)
+                        .Put(key, latest!, RowJson.Default.SiloRow)
+                        .CommitAsync(cancellationToken)
+                        .ConfigureAwait(false)
+                ).Succeeded
+            )
             {
                 return null;
             }
         }
 
-        TxnResult result = await IfUnchanged(versionKey).Put(versionKey, Math.Max(VersionOf(seen.Entries), VersionOf(restored)) + 1, RowJson.Default.Int32)
-            .CommitAsync(cancellationToken).ConfigureAwait(false);
+        TxnResult result = await IfUnchanged(versionKey)
+            .Put(versionKey, Math.Max(VersionOf(seen.Entries), VersionOf(restored)) + 1, RowJson.Default.Int32)
+            .CommitAsync(cancellationToken)
+            .ConfigureAwait(false);
         return result.Succeeded ? result.Revision : null;
 
-        TxnBuilder IfUnchanged(ByteSequence key) => client.Txn().IfRevision(key, restored.GetValueOrDefault(key)?.ModRevision ?? 0);
+        TxnBuilder IfUnchanged(ByteSequence key) =>
+            client.Txn().IfRevision(key, restored.GetValueOrDefault(key)?.ModRevision ?? 0);
     }
 
-    private int VersionOf(IReadOnlyDictionary<ByteSequence, StoreEntry> table) => table.GetValueOrDefault(versionKey)?.As(RowJson.Default.Int32).Value ?? 0;
+    private int VersionOf(IReadOnlyDictionary<ByteSequence, StoreEntry> table) =>
+        table.GetValueOrDefault(versionKey)?.As(RowJson.Default.Int32).Value ?? 0;
 
     /// <summary>The table as of one revision of one cluster of the store.</summary>
-    private sealed record SeenTable(string? Cluster, long Revision, IReadOnlyDictionary<ByteSequence, StoreEntry> Entries);
+    private sealed record SeenTable(
+        string? Cluster,
+        long Revision,
+        IReadOnlyDictionary<ByteSequence, StoreEntry> Entries
+    );
 }

@@ -4,8 +4,8 @@ using Orleans.Providers;
 using Orleans.Storage;
 using RaftStore.Orleans;
 
-// Registers the providers for "ProviderType": "RaftStore" in the configuration. Aspire derives the provider type "RaftStore" from the class name
-// RaftStoreResource.
+// Registers the providers for "ProviderType": "RaftStore" in the configuration. Aspire derives the provider type
+// "RaftStore" from the class name RaftStoreResource.
 [assembly: RegisterProvider("RaftStore", "Clustering", "Silo", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftStore", "Clustering", "Client", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftStore", "Reminders", "Silo", typeof(ReminderProviderBuilder))]
@@ -37,9 +37,15 @@ internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilde
         builder.AddRaftStoreGrainStorage(name!, ProviderConfigSection.Read(configurationSection, SerializerKey));
         if (configurationSection[SerializerKey] is { Length: > 0 } key)
         {
-            builder.Services.AddOptions<RaftStoreGrainStorageOptions>(name).Configure<IServiceProvider>((options, services) =>
-                options.GrainStorageSerializer = services.GetKeyedService<IGrainStorageSerializer>(key) ?? throw new OrleansConfigurationException(
-                    $"{configurationSection.Path}:{SerializerKey} is '{key}', but no {nameof(IGrainStorageSerializer)} has that key."));
+            builder
+                .Services.AddOptions<RaftStoreGrainStorageOptions>(name)
+                .Configure<IServiceProvider>(
+                    (options, services) =>
+                        options.GrainStorageSerializer = services.GetKeyedService<IGrainStorageSerializer>(key)
+                            ?? throw new OrleansConfigurationException(
+                                $"{configurationSection.Path}:{SerializerKey} is '{key}', but no {nameof(IGrainStorageSerializer)} has that key."
+                            )
+                );
         }
     }
 }
@@ -47,17 +53,26 @@ internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilde
 /// <summary>A provider's section of the configuration.</summary>
 internal static class ProviderConfigSection
 {
-    /// <summary>The name of the setting that holds the client's service key; all Orleans providers use the same name. Aspire sets the service key
-    /// automatically.</summary>
+    /// <summary>
+    /// The name of the setting that holds the client's service key; all Orleans providers use the same name. Aspire
+    /// sets the service key automatically.
+    /// </summary>
     private const string ServiceKey = "ServiceKey";
 
     /// <exception cref="OrleansConfigurationException">The section has an unknown setting.</exception>
     public static Action<RaftStoreProviderOptions> Read(IConfigurationSection section, params string[] otherSettings)
     {
         string[] known = ["ProviderType", nameof(RaftStoreProviderOptions.KeyPrefix), ServiceKey, .. otherSettings];
-        if (section.GetChildren().FirstOrDefault(setting => !known.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is { } unknown)
+        if (
+            section
+                .GetChildren()
+                .FirstOrDefault(setting => !known.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is
+            { } unknown
+        )
         {
-            throw new OrleansConfigurationException($"{unknown.Path} is not a setting of RaftStore's provider. Its settings are {string.Join(", ", known)}.");
+            throw new OrleansConfigurationException(
+                $"{unknown.Path} is not a setting of RaftStore's provider. Its settings are {string.Join(", ", known)}."
+            );
         }
 
         return options =>

@@ -3,8 +3,12 @@ using Orleans.Messaging;
 
 namespace RaftStore.Orleans;
 
-/// <summary>Tells an Orleans client the gateways of the active silos. This provider reads the membership table, but never writes it.</summary>
-internal sealed class RaftStoreGatewayListProvider(RaftStoreMembershipTable table, GatewayOptions options) : IGatewayListProvider
+/// <summary>
+/// Tells an Orleans client the gateways of the active silos. This provider reads the membership table, but never writes
+/// it.
+/// </summary>
+internal sealed class RaftStoreGatewayListProvider(RaftStoreMembershipTable table, GatewayOptions options)
+    : IGatewayListProvider
 {
     public TimeSpan MaxStaleness => options.GatewayListRefreshPeriod;
 
@@ -14,11 +18,16 @@ internal sealed class RaftStoreGatewayListProvider(RaftStoreMembershipTable tabl
         table.InitializeMembershipTableAsync(tryInitTableVersion: false, cancellationToken);
 
     public async Task<IList<Uri>> GetGatewaysAsync(CancellationToken cancellationToken = default) =>
-    [
-        .. (await table.ReadAllAsync(cancellationToken).ConfigureAwait(false)).Members.Select(member => member.Item1)
-            .Where(silo => silo.Status == SiloStatus.Active && silo.ProxyPort != 0)
-            .Select(silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation).ToGatewayUri()),
-    ];
+        [
+            .. (await table.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+                .Members.Select(member => member.Item1)
+                .Where(silo => silo.Status == SiloStatus.Active && silo.ProxyPort != 0)
+                .Select(silo =>
+                    SiloAddress
+                        .New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation)
+                        .ToGatewayUri()
+                ),
+        ];
 
     public Task InitializeGatewayListProvider() => InitializeGatewayListProviderAsync();
 

@@ -3,7 +3,10 @@ using Orleans.Configuration;
 
 namespace RaftStore.Orleans;
 
-/// <summary>The membership table of one Orleans cluster. A read lists the whole table. A write updates a row and the version in one transaction.</summary>
+/// <summary>
+/// The membership table of one Orleans cluster. A read lists the whole table. A write updates a row and the version in
+/// one transaction.
+/// </summary>
 /// <remarks><code>
 /// clusters/SERVICE/CLUSTER/version              the table's version; a missing key is version 0
 /// clusters/SERVICE/CLUSTER/silos/ADDRESS        a SiloRow
@@ -29,7 +32,10 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
         (_version, _silos, _heartbeats) = (_table.Key("version"), _table["silos"], _table["heartbeats"]);
     }
 
-    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
+    public async Task InitializeMembershipTableAsync(
+        bool tryInitTableVersion,
+        CancellationToken cancellationToken = default
+    )
     {
         await _client.CheckAccessAsync(_table, cancellationToken).ConfigureAwait(false);
         if (tryInitTableVersion && _repair is null)
@@ -46,17 +52,36 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
 
     public async Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken = default)
     {
-        TxnResult read = await _client.Txn().Get(_version).Get(RowKey(key)).Get(HeartbeatKey(key)).CommitAsync(cancellationToken).ForOrleans(RowKey(key));
+        TxnResult read = await _client
+            .Txn()
+            .Get(_version)
+            .Get(RowKey(key))
+            .Get(HeartbeatKey(key))
+            .CommitAsync(cancellationToken)
+            .ForOrleans(RowKey(key));
         return Parse(read.Operations.SelectMany(operation => operation.Entries).ToDictionary(entry => entry.Key));
     }
 
-    public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default) =>
-        WriteRowAsync(_client.Txn().IfAbsent(RowKey(entry.SiloAddress)), entry, tableVersion, cancellationToken);
+    public Task<bool> InsertRowAsync(
+        MembershipEntry entry,
+        TableVersion tableVersion,
+        CancellationToken cancellationToken = default
+    ) => WriteRowAsync(_client.Txn().IfAbsent(RowKey(entry.SiloAddress)), entry, tableVersion, cancellationToken);
 
-    public Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default)
+    public Task<bool> UpdateRowAsync(
+        MembershipEntry entry,
+        string etag,
+        TableVersion tableVersion,
+        CancellationToken cancellationToken = default
+    )
     {
         ByteSequence row = RowKey(entry.SiloAddress);
-        return WriteRowAsync(_client.Txn().IfExists(row).IfRevision(row, ETags.ToRevision(etag)), entry, tableVersion, cancellationToken);
+        return WriteRowAsync(
+            _client.Txn().IfExists(row).IfRevision(row, ETags.ToRevision(etag)),
+            entry,
+            tableVersion,
+            cancellationToken
+        );
     }
 
     public async Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default)
@@ -65,48 +90,73 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
         await _client.PutAsync(key, entry.IAmAliveTime, RowJson.Default.DateTime, cancellationToken).ForOrleans(key);
     }
 
-    /// <summary>Deletes the rows of dead silos that were last updated before <paramref name="beforeDate"/>. A silo's start, its heartbeats and votes against it
-    /// all count as updates. Keeps the table's version.</summary>
-    public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken = default)
+    /// <summary>
+    /// Deletes the rows of dead silos that were last updated before <paramref name="beforeDate"/>. A silo's start, its
+    /// heartbeats and votes against it all count as updates. Keeps the table's version.
+    /// </summary>
+    public async Task CleanupDefunctSiloEntriesAsync(
+        DateTimeOffset beforeDate,
+        CancellationToken cancellationToken = default
+    )
     {
         Dictionary<ByteSequence, StoreEntry> table = await ListAsync(cancellationToken).ConfigureAwait(false);
-        IEnumerable<ByteSequence> defunct = Parse(table).Members.Select(member => member.Item1)
-            .Where(silo => silo.Status == SiloStatus.Dead && LastUpdate(silo) < beforeDate.UtcDateTime).Select(silo => RowKey(silo.SiloAddress));
+        IEnumerable<ByteSequence> defunct = Parse(table)
+            .Members.Select(member => member.Item1)
+            .Where(silo => silo.Status == SiloStatus.Dead && LastUpdate(silo) < beforeDate.UtcDateTime)
+            .Select(silo => RowKey(silo.SiloAddress));
 
-        // Also delete the heartbeat keys of silos that are no longer in the membership table. A silo that resumes after a long pause can write a heartbeat
-        // after its membership row was deleted.
-        IEnumerable<ByteSequence> orphaned = table.Keys.Where(_heartbeats.Contains).Select(key => _heartbeats.Translate(key, _silos))
+        // Also delete the heartbeat keys of silos that are no longer in the membership table. A silo that resumes after
+        // a long pause can write a heartbeat after its membership row was deleted.
+        IEnumerable<ByteSequence> orphaned = table
+            .Keys.Where(_heartbeats.Contains)
+            .Select(key => _heartbeats.Translate(key, _silos))
             .Where(row => !table.ContainsKey(row));
 
         foreach (ByteSequence row in defunct.Concat(orphaned))
         {
             ByteSequence heartbeat = _silos.Translate(row, _heartbeats);
-            await _client.Txn().IfRevision(row, RevisionOf(row)).IfRevision(heartbeat, RevisionOf(heartbeat)).Delete(row).Delete(heartbeat)
-                .CommitAsync(cancellationToken).ForOrleans(row);
+            await _client
+                .Txn()
+                .IfRevision(row, RevisionOf(row))
+                .IfRevision(heartbeat, RevisionOf(heartbeat))
+                .Delete(row)
+                .Delete(heartbeat)
+                .CommitAsync(cancellationToken)
+                .ForOrleans(row);
         }
 
         long RevisionOf(ByteSequence key) => table.GetValueOrDefault(key)?.ModRevision ?? 0;
     }
 
-    public async Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken = default) =>
-        await _client.DeleteRangeAsync(_clusters[clusterId].All, options: null, cancellationToken).ForOrleans(_clusters[clusterId].Prefix);
+    public async Task DeleteMembershipTableEntriesAsync(
+        string clusterId,
+        CancellationToken cancellationToken = default
+    ) =>
+        await _client
+            .DeleteRangeAsync(_clusters[clusterId].All, options: null, cancellationToken)
+            .ForOrleans(_clusters[clusterId].Prefix);
 
     // The following methods are obsolete, but the interface still requires them.
-    Task IMembershipTable.InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
+    Task IMembershipTable.InitializeMembershipTable(bool tryInitTableVersion) =>
+        InitializeMembershipTableAsync(tryInitTableVersion);
 
     Task<MembershipTableData> IMembershipTable.ReadAll() => ReadAllAsync();
 
     Task<MembershipTableData> IMembershipTable.ReadRow(SiloAddress key) => ReadRowAsync(key);
 
-    Task<bool> IMembershipTable.InsertRow(MembershipEntry entry, TableVersion tableVersion) => InsertRowAsync(entry, tableVersion);
+    Task<bool> IMembershipTable.InsertRow(MembershipEntry entry, TableVersion tableVersion) =>
+        InsertRowAsync(entry, tableVersion);
 
-    Task<bool> IMembershipTable.UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => UpdateRowAsync(entry, etag, tableVersion);
+    Task<bool> IMembershipTable.UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
+        UpdateRowAsync(entry, etag, tableVersion);
 
     Task IMembershipTable.UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry);
 
-    Task IMembershipTable.CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => CleanupDefunctSiloEntriesAsync(beforeDate);
+    Task IMembershipTable.CleanupDefunctSiloEntries(DateTimeOffset beforeDate) =>
+        CleanupDefunctSiloEntriesAsync(beforeDate);
 
-    Task IMembershipTable.DeleteMembershipTableEntries(string clusterId) => DeleteMembershipTableEntriesAsync(clusterId);
+    Task IMembershipTable.DeleteMembershipTableEntries(string clusterId) =>
+        DeleteMembershipTableEntriesAsync(clusterId);
 
     private static DateTime LastUpdate(MembershipEntry silo) =>
         (silo.SuspectTimes ?? []).Select(vote => vote.Item2).Append(silo.StartTime).Append(silo.IAmAliveTime).Max();
@@ -115,16 +165,31 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
 
     private ByteSequence HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
 
-    private async Task<Dictionary<ByteSequence, StoreEntry>> ListAsync(CancellationToken cancellationToken) => _repair is not null
-        ? await _repair.ListAsync(cancellationToken).ForOrleans(_table.Prefix)
-        : (await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix)).Entries.ToDictionary(entry => entry.Key);
+    private async Task<Dictionary<ByteSequence, StoreEntry>> ListAsync(CancellationToken cancellationToken) =>
+        _repair is not null
+            ? await _repair.ListAsync(cancellationToken).ForOrleans(_table.Prefix)
+            : (await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix)).Entries.ToDictionary(
+                entry => entry.Key
+            );
 
-    private async Task<bool> WriteRowAsync(TxnBuilder conditions, MembershipEntry entry, TableVersion next, CancellationToken cancellationToken)
+    private async Task<bool> WriteRowAsync(
+        TxnBuilder conditions,
+        MembershipEntry entry,
+        TableVersion next,
+        CancellationToken cancellationToken
+    )
     {
-        StoreEntry row = new(RowKey(entry.SiloAddress), JsonSerializer.SerializeToUtf8Bytes(SiloRow.Of(entry), RowJson.Default.SiloRow));
+        StoreEntry row = new(
+            RowKey(entry.SiloAddress),
+            JsonSerializer.SerializeToUtf8Bytes(SiloRow.Of(entry), RowJson.Default.SiloRow)
+        );
         StoreEntry version = new(_version, JsonSerializer.SerializeToUtf8Bytes(next.Version, RowJson.Default.Int32));
-        TxnResult result = await conditions.IfRevision(_version, ETags.ToRevision(next.VersionEtag)).Put(_version, version.Value).Put(row.Key, row.Value)
-            .CommitAsync(cancellationToken).ForOrleans(row.Key);
+        TxnResult result = await conditions
+            .IfRevision(_version, ETags.ToRevision(next.VersionEtag))
+            .Put(_version, version.Value)
+            .Put(row.Key, row.Value)
+            .CommitAsync(cancellationToken)
+            .ForOrleans(row.Key);
         if (result.Succeeded)
         {
             _repair?.Wrote(result.Revision, row, version);
@@ -139,7 +204,11 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
         foreach (StoreEntry row in table.Values.Where(entry => _silos.Contains(entry.Key)))
         {
             MembershipEntry silo = row.As(RowJson.Default.SiloRow).Value.ToEntry();
-            if (table.GetValueOrDefault(HeartbeatKey(silo.SiloAddress))?.As(RowJson.Default.DateTime).Value is { } heartbeat && heartbeat > silo.IAmAliveTime)
+            if (
+                table.GetValueOrDefault(HeartbeatKey(silo.SiloAddress))?.As(RowJson.Default.DateTime).Value
+                    is { } heartbeat
+                && heartbeat > silo.IAmAliveTime
+            )
             {
                 silo.IAmAliveTime = heartbeat;
             }
@@ -148,6 +217,9 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
         }
 
         Entry<int>? version = table.GetValueOrDefault(_version)?.As(RowJson.Default.Int32);
-        return new MembershipTableData(members, new TableVersion(version?.Value ?? 0, ETags.Of(version?.ModRevision ?? 0)));
+        return new MembershipTableData(
+            members,
+            new TableVersion(version?.Value ?? 0, ETags.Of(version?.ModRevision ?? 0))
+        );
     }
 }

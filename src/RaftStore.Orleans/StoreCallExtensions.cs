@@ -7,14 +7,23 @@ namespace RaftStore.Orleans;
 [SuppressMessage("Usage", "VSTHRD003", Justification = "The caller has just started the task that it passes.")]
 internal static class StoreCallExtensions
 {
-    /// <summary>Awaits a call, and translates its exception. Orleans cannot serialize the client's exceptions, not even as inner exceptions: the caller of
-    /// the grain would see only a serialization error.</summary>
+    /// <summary>
+    /// Awaits a call, and translates its exception. Orleans cannot serialize the client's exceptions, not even as inner
+    /// exceptions: the caller of the grain would see only a serialization error.
+    /// </summary>
     /// <param name="key">The key or prefix, for the error message.</param>
-    public static ConfiguredTaskAwaitable<T> ForOrleans<T>(this Task<T> call, ByteSequence key) => TranslateAsync(call, key).ConfigureAwait(false);
+    public static ConfiguredTaskAwaitable<T> ForOrleans<T>(this Task<T> call, ByteSequence key) =>
+        TranslateAsync(call, key).ConfigureAwait(false);
 
-    /// <summary>Fails startup if the store denies this client access. Transient errors do not fail startup, because Orleans retries its calls and the store may
-    /// recover in the meantime.</summary>
-    public static async Task CheckAccessAsync(this IRaftStoreClient client, Keyspace keys, CancellationToken cancellationToken)
+    /// <summary>
+    /// Fails startup if the store denies this client access. Transient errors do not fail startup, because Orleans
+    /// retries its calls and the store may recover in the meantime.
+    /// </summary>
+    public static async Task CheckAccessAsync(
+        this IRaftStoreClient client,
+        Keyspace keys,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
@@ -26,7 +35,10 @@ internal static class StoreCallExtensions
         }
         catch (RaftStoreException e)
         {
-            throw new OrleansConfigurationException($"Cannot read the keys below '{keys.Prefix}' in RaftStore: {e.Message}", e);
+            throw new OrleansConfigurationException(
+                $"Cannot read the keys below '{keys.Prefix}' in RaftStore: {e.Message}",
+                e
+            );
         }
     }
 
@@ -43,7 +55,11 @@ internal static class StoreCallExtensions
         catch (Exception e) when (e is IRaftStoreFailure failure)
         {
             RaftStoreErrorCode code = (e as RaftStoreException)?.Code ?? RaftStoreErrorCode.Other;
-            throw new RaftStoreProviderException(code, failure.Outcome, $"The RaftStore request for '{key}' failed: {e.Message}");
+            throw new RaftStoreProviderException(
+                code,
+                failure.Outcome,
+                $"The RaftStore request for '{key}' failed: {e.Message}"
+            );
         }
     }
 }

@@ -8,20 +8,23 @@ public sealed class RaftInvariantException : Exception
 {
     /// <summary>Creates the exception; the message states the rule, with the numbers that show the violation.</summary>
     public RaftInvariantException(string message)
-        : base(message)
-    {
-    }
+        : base(message) { }
 }
 
-/// <summary>Checks safety rules in every build. The checks catch bugs in RaftStore. Invalid input from peers and clients is rejected before it can reach an
-/// invariant check.</summary>
+/// <summary>
+/// Checks safety rules in every build. The checks catch bugs in RaftStore. Invalid input from peers and clients is
+/// rejected before it can reach an invariant check.
+/// </summary>
 public static class Invariant
 {
     /// <summary>Throws if the rule is violated.</summary>
     /// <param name="holds">True if the rule holds.</param>
     /// <param name="message">Describes the rule and the offending values; formatted only if the rule is broken.</param>
     /// <exception cref="RaftInvariantException">The rule is broken.</exception>
-    public static void Check([DoesNotReturnIf(false)] bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref Message message)
+    public static void Check(
+        [DoesNotReturnIf(false)] bool holds,
+        [InterpolatedStringHandlerArgument(nameof(holds))] ref Message message
+    )
     {
         if (!holds)
         {

@@ -1,7 +1,9 @@
 namespace RaftStore.Raft;
 
-/// <summary>The core's own random number generator (SplitMix64). A seed gives the same numbers on every machine and in every version, so simulations
-/// can be replayed.</summary>
+/// <summary>
+/// The core's own random number generator (SplitMix64). A seed gives the same numbers on every machine and in every
+/// version, so simulations can be replayed.
+/// </summary>
 internal sealed class Prng(ulong seed)
 {
     private ulong _state = seed;
@@ -25,8 +27,9 @@ internal sealed class Prng(ulong seed)
         Invariant.Check(lowest <= highest, $"no number lies between {lowest} and {highest}");
         ulong range = (ulong)((long)highest - lowest) + 1;
 
-        // Scale the random number to the range by multiplying, and keep the high half of the product. Scaling by multiplication is slightly biased (by less
-        // than 2⁻³²), but it avoids a division, and the bias is far too small to affect an election.
+        // Scale the random number to the range by multiplying, and keep the high half of the product. Scaling by
+        // multiplication is slightly biased (by less than 2⁻³²), but it avoids a division, and the bias is far too
+        // small to affect an election.
         ulong scaled = ((Next() >> 32) * range) >> 32;
         return (int)(lowest + (long)scaled);
     }

@@ -11,12 +11,19 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Server;
 
-/// <summary>One RaftStore node inside this process, with the HTTP API and etcd's API. Several servers can share a process. Thread-safe.</summary>
+/// <summary>
+/// One RaftStore node inside this process, with the HTTP API and etcd's API. Several servers can share a process.
+/// Thread-safe.
+/// </summary>
 /// <remarks>A server handles no signals, forces no garbage collections, and never ends the process.</remarks>
-/// <example><code>await using var server = await RaftStoreServer.StartAsync(new() { DataDirectory = path });</code></example>
+/// <example><code>await using var server = await RaftStoreServer.StartAsync(new() { DataDirectory = path
+/// });</code></example>
 public sealed class RaftStoreServer : IAsyncDisposable
 {
-    /// <summary>How long a stopping node may take to finish pending work. Even if the stop timeout expires, no acknowledged write is lost.</summary>
+    /// <summary>
+    /// How long a stopping node may take to finish pending work. Even if the stop timeout expires, no acknowledged
+    /// write is lost.
+    /// </summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ServerSettings _settings;
@@ -28,7 +35,13 @@ public sealed class RaftStoreServer : IAsyncDisposable
     private volatile Exception? _failure;
 
     private RaftStoreServer(
-        ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, Action<IWebHostBuilder>? web)
+        ServerSettings settings,
+        ILoggerFactory loggers,
+        IFileSystem files,
+        IProcessTuning? tuning,
+        Action<Exception>? onFatal,
+        Action<IWebHostBuilder>? web
+    )
     {
         (_settings, _onFatal, _log) = (settings, onFatal, loggers.CreateLogger("RaftStore.Host"));
         _host = new NodeHost(settings, loggers, OnFatal) { Files = files, Tuning = tuning };
@@ -56,11 +69,15 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <summary>Cancelled when the server begins to stop, for any reason.</summary>
     public CancellationToken Stopping => _host.Stopping;
 
-    /// <summary>Completes when the server has stopped and has released its ports and its data directory. The server stops after <see cref="StopAsync"/>, or
-    /// after the cluster has removed this node.</summary>
-    /// <remarks>After a fatal error, such as a <see cref="StorageIoException"/>, the task faults with that error. When the task faults, the node has already
-    /// stopped responding to clients and peers, and no acknowledged write is lost. If the disk hangs, the data directory stays locked until the process
-    /// ends.</remarks>
+    /// <summary>
+    /// Completes when the server has stopped and has released its ports and its data directory. The server stops after
+    /// <see cref="StopAsync"/>, or after the cluster has removed this node.
+    /// </summary>
+    /// <remarks>
+    /// After a fatal error, such as a <see cref="StorageIoException"/>, the task faults with that error. When the task
+    /// faults, the node has already stopped responding to clients and peers, and no acknowledged write is lost. If the
+    /// disk hangs, the data directory stays locked until the process ends.
+    /// </remarks>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
     /// <summary>The server's services.</summary>
@@ -72,33 +89,57 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <inheritdoc cref="NodeHost.WantsToRejoin"/>
     internal bool WantsToRejoin => _host.WantsToRejoin;
 
-    /// <summary>Binds the ports, loads the data directory and starts the node. Bootstrapping or joining a cluster continues in the background; see
-    /// <see cref="WaitUntilReadyAsync"/>.</summary>
+    /// <summary>
+    /// Binds the ports, loads the data directory and starts the node. Bootstrapping or joining a cluster continues in
+    /// the background; see <see cref="WaitUntilReadyAsync"/>.
+    /// </summary>
     /// <param name="options">The node's directory, addresses and limits.</param>
-    /// <param name="cancellationToken">Cancels the startup. Starting a node with a large store can take minutes.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the startup. Starting a node with a large store can take minutes.
+    /// </param>
     /// <exception cref="SettingsException">An option is invalid, or a port for clients cannot be bound.</exception>
     /// <exception cref="IOException">The port for peers cannot be bound.</exception>
-    /// <exception cref="StorageException">The data directory is in use, is damaged, belongs to another node, or is on a failed disk.</exception>
-    public static Task<RaftStoreServer> StartAsync(RaftStoreServerOptions options, CancellationToken cancellationToken = default)
+    /// <exception cref="StorageException">
+    /// The data directory is in use, is damaged, belongs to another node, or is on a failed disk.
+    /// </exception>
+    public static Task<RaftStoreServer> StartAsync(
+        RaftStoreServerOptions options,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(options);
 
-        // Start on the thread pool, so that the server's background work does not capture the caller's synchronization context.
+        // Start on the thread pool, so that the server's background work does not capture the caller's synchronization
+        // context.
         return Offload.RunAsync(() =>
         {
             cancellationToken.ThrowIfCancellationRequested();
             IFileSystem files = options.FileSystem ?? FileSystems.Default;
             GuardedLoggerFactory loggers = new(options.LoggerFactory);
-            return StartAsync(options.ToSettings(), loggers, files, null, null, cancellationToken, options.ConfigureWebHost);
+            return StartAsync(
+                options.ToSettings(),
+                loggers,
+                files,
+                null,
+                null,
+                cancellationToken,
+                options.ConfigureWebHost
+            );
         });
     }
 
-    /// <summary>Waits until the node has confirmed a linearizable read: the cluster has a leader, and this node has caught up.</summary>
-    /// <exception cref="InvalidOperationException">The server stopped first. If a fatal error stopped the server, the inner exception is that
-    /// error.</exception>
+    /// <summary>
+    /// Waits until the node has confirmed a linearizable read: the cluster has a leader, and this node has caught up.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">
+    /// The server stopped first. If a fatal error stopped the server, the inner exception is that error.
+    /// </exception>
     public async Task WaitUntilReadyAsync(CancellationToken cancellationToken = default)
     {
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(
+            cancellationToken,
+            Stopping
+        );
         try
         {
             end.Token.ThrowIfCancellationRequested();
@@ -106,7 +147,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
             // The services resume on their caller's synchronization context, so keep the application's away from them.
             await Offload.RunAsync(() => _node.WaitUntilReadyAsync(end.Token)).ConfigureAwait(false);
 
-            // Leave the thread that completes the node's reads. If the application blocked it, the node might never begin to serve HTTP/2.
+            // Leave the thread that completes the node's reads. If the application blocked it, the node might never
+            // begin to serve HTTP/2.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -115,8 +157,10 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Reloads the certificate files now. The server also reloads certificate files automatically when they change. An invalid file is logged and
-    /// ignored.</summary>
+    /// <summary>
+    /// Reloads the certificate files now. The server also reloads certificate files automatically when they change. An
+    /// invalid file is logged and ignored.
+    /// </summary>
     public void ReloadCertificates()
     {
         foreach (TlsFiles files in _host.Certificates)
@@ -141,10 +185,18 @@ public sealed class RaftStoreServer : IAsyncDisposable
     internal void BeginShutdown() => _host.BeginShutdown();
 
     /// <summary>Starts a standalone server, which does not share its process with a host application.</summary>
-    /// <param name="onFatal">Called on the failing thread before anything is cleaned up, so the callback also works when memory has run out.</param>
+    /// <param name="onFatal">
+    /// Called on the failing thread before anything is cleaned up, so the callback also works when memory has run out.
+    /// </param>
     internal static async Task<RaftStoreServer> StartAsync(
-        ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, CancellationToken cancellation,
-        Action<IWebHostBuilder>? web = null)
+        ServerSettings settings,
+        ILoggerFactory loggers,
+        IFileSystem files,
+        IProcessTuning? tuning,
+        Action<Exception>? onFatal,
+        CancellationToken cancellation,
+        Action<IWebHostBuilder>? web = null
+    )
     {
         RaftStoreServer server = new(settings, loggers, files, tuning, onFatal, web);
         try
@@ -166,7 +218,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Binds the client ports before the node starts, so that nothing is written to disk if a port is in use.</summary>
+    /// <summary>
+    /// Binds the client ports before the node starts, so that nothing is written to disk if a port is in use.
+    /// </summary>
     private async Task ListenAndLoadAsync()
     {
         ServerLog.Starting(_log, ServerVersion.Text, _settings.Name, _settings.DataPath);
@@ -177,14 +231,21 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
         catch (IOException exception) when (exception.InnerException is AddressInUseException)
         {
-            throw new SettingsException($"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with {flags}."
-                + (_settings.Listen.Length > 1 ? " Its addresses must not overlap: [::] includes 0.0.0.0, which includes every IPv4 address." : ""));
+            throw new SettingsException(
+                $"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with {flags}."
+                    + (
+                        _settings.Listen.Length > 1
+                            ? " Its addresses must not overlap: [::] includes 0.0.0.0, which includes every IPv4 address."
+                            : ""
+                    )
+            );
         }
         catch (SocketException exception)
         {
             throw new SettingsException(
                 $"{flags} {string.Join(',', _settings.Listen.Concat(_settings.MetricsListen))} cannot be bound: {exception.Message.TrimEnd('.')}. Use an "
-                + "address of this machine, and a port that this user may open.");
+                    + "address of this machine, and a port that this user may open."
+            );
         }
 
         ClientUrls = [.. _app.Urls.Take(_settings.Listen.Length).Select(url => new Uri(url))];
@@ -215,7 +276,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        // The continuation must not run inline: a fatal error cancels the token on one of the node's threads, and the shutdown waits for that thread.
+        // The continuation must not run inline: a fatal error cancels the token on one of the node's threads, and the
+        // shutdown waits for that thread.
         TaskCompletionSource stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Stopping.Register(stopping.SetResult);
         await stopping.Task;
@@ -231,8 +293,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     private async Task ShutDownAsync()
     {
-        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice. After a fatal error, skip the leadership
-        // transfer and abort the open requests.
+        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice.
+        // After a fatal error, skip the leadership transfer and abort the open requests.
         bool hasFailed = _failure is not null;
         Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
         try

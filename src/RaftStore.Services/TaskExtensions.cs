@@ -2,14 +2,19 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Services;
 
-/// <summary>Ways to await and to cancel that keep the caller's <see cref="SynchronizationContext"/>. A server has none, but the simulator needs it.</summary>
+/// <summary>
+/// Ways to await and to cancel that keep the caller's <see cref="SynchronizationContext"/>. A server has none, but the
+/// simulator needs it.
+/// </summary>
 internal static class TaskExtensions
 {
     /// <summary>Awaits a task, and ignores its failure or cancellation.</summary>
     public static ConfiguredTaskAwaitable SuppressThrowing(this Task task) =>
         task.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
-    /// <summary>Cancels a token. Its callbacks run on the thread pool, or at once if the caller has a context.</summary>
+    /// <summary>
+    /// Cancels a token. Its callbacks run on the thread pool, or at once if the caller has a context.
+    /// </summary>
     public static Task CancelOnContextAsync(this CancellationTokenSource source)
     {
         if (SynchronizationContext.Current is null)

@@ -10,8 +10,10 @@ namespace RaftStore.Storage;
 /// <summary>A node's progress in bootstrapping its cluster.</summary>
 public enum BootstrapPhase
 {
-    /// <summary>This node has saved the cluster id, but other initial members may not have saved it yet. The node must not vote until the bootstrap is
-    /// complete.</summary>
+    /// <summary>
+    /// This node has saved the cluster id, but other initial members may not have saved it yet. The node must not vote
+    /// until the bootstrap is complete.
+    /// </summary>
     Forming,
 
     /// <summary>Every initial member has the cluster id. The node votes.</summary>
@@ -23,19 +25,31 @@ public enum BootstrapPhase
 /// <param name="Node">This node's id in the cluster.</param>
 /// <param name="Name">This node's name.</param>
 /// <param name="State">Whether bootstrap is complete.</param>
-/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later, the initial
-/// configuration is the membership just after the node was added.</param>
-public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
+/// <param name="InitialMembers">
+/// The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later, the
+/// initial configuration is the membership just after the node was added.
+/// </param>
+public sealed record NodeIdentity(
+    ClusterId Cluster,
+    NodeId Node,
+    string Name,
+    BootstrapPhase State,
+    Configuration InitialMembers
+)
 {
     /// <summary>The instance id that this node sent in its join request; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>True if the node joined as a read replica. The role is fixed for the lifetime of this identity.</summary>
+    /// <summary>
+    /// True if the node joined as a read replica. The role is fixed for the lifetime of this identity.
+    /// </summary>
     public bool IsReadReplica => InitialMembers.IsReadReplica(Node);
 }
 
-/// <summary>A node's data directory, locked while this object exists. The directory holds <c>identity.json</c>, <c>LOCK</c>, <c>wal/</c> and <c>snapshots/</c>,
-/// and has mode 0700.</summary>
+/// <summary>
+/// A node's data directory, locked while this object exists. The directory holds <c>identity.json</c>, <c>LOCK</c>,
+/// <c>wal/</c> and <c>snapshots/</c>, and has mode 0700.
+/// </summary>
 public sealed class DataDirectory : IDisposable
 {
     /// <summary>The name of the file that <see cref="MarkAsOlderCopy"/> creates.</summary>
@@ -53,12 +67,22 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The length of the instance id file: sixteen digits and a line feed.</summary>
     private const int InstanceBytes = 17;
 
-    /// <summary>The directory that every freshly formatted ext4 volume contains. A volume with only <c>lost+found</c> counts as empty.</summary>
+    /// <summary>
+    /// The directory that every freshly formatted ext4 volume contains. A volume with only <c>lost+found</c> counts as
+    /// empty.
+    /// </summary>
     private const string LostAndFound = "lost+found";
 
     /// <summary>The error numbers that indicate an unusable path rather than a broken disk.</summary>
     private static readonly int[] BadPathErrnos =
-        [Errno.NotPermitted, Errno.NoEntry, Errno.AccessDenied, Errno.AlreadyExists, Errno.NotDirectory, Errno.ReadOnly];
+    [
+        Errno.NotPermitted,
+        Errno.NoEntry,
+        Errno.AccessDenied,
+        Errno.AlreadyExists,
+        Errno.NotDirectory,
+        Errno.ReadOnly,
+    ];
 
     private readonly IFileSystem _files;
     private readonly IDisposable _lock;
@@ -74,10 +98,14 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Locks the directory, creating it if necessary, and reads its identity.</summary>
-    /// <param name="requiresLog">False to accept a directory that has lost its log. No node may run on it, but it can be recovered.</param>
+    /// <param name="requiresLog">
+    /// False to accept a directory that has lost its log. No node may run on it, but it can be recovered.
+    /// </param>
     /// <param name="keys">The keys of its log and snapshots; null for none.</param>
-    /// <exception cref="DataDirectoryException">The directory is locked by another process, written by a newer version, damaged, or holds something other than
-    /// a node's data. Nothing in the directory was created or changed.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// The directory is locked by another process, written by a newer version, damaged, or holds something other than a
+    /// node's data. Nothing in the directory was created or changed.
+    /// </exception>
     public static DataDirectory Open(IFileSystem files, string path, bool requiresLog = true, DataKeys? keys = null)
     {
         try
@@ -88,10 +116,18 @@ public sealed class DataDirectory : IDisposable
         {
             if (failure.Errno is Errno.AlreadyExists or Errno.NotDirectory && FindBlockingFile(files, path) is { } file)
             {
-                throw new DataDirectoryException(path, -1, $"{(file == path ? "it" : file)} is a file, not a directory");
+                throw new DataDirectoryException(
+                    path,
+                    -1,
+                    $"{(file == path ? "it" : file)} is a file, not a directory"
+                );
             }
 
-            throw new DataDirectoryException(path, -1, $"{failure.Message}. Mount its volume, or choose a directory that this user can read and write")
+            throw new DataDirectoryException(
+                path,
+                -1,
+                $"{failure.Message}. Mount its volume, or choose a directory that this user can read and write"
+            )
             {
                 IsInaccessible = true,
             };
@@ -113,27 +149,39 @@ public sealed class DataDirectory : IDisposable
     /// <summary>Marks this node's state as corrupt. The marker survives a restart.</summary>
     public QuarantineMarker Quarantine => new(Files, Path, keepsHashes: Keys.Current == DataKeyId.None);
 
-    /// <summary>True if <see cref="MarkAsOlderCopy"/> was called since the directory's contents were last replaced or erased, or if a node ended
-    /// before it had written its lost files again.</summary>
+    /// <summary>
+    /// True if <see cref="MarkAsOlderCopy"/> was called since the directory's contents were last replaced or erased, or
+    /// if a node ended before it had written its lost files again.
+    /// </summary>
     public bool IsOlderCopy => _files.FileExists(DurableFiles.Combine(Path, OlderCopyName));
 
     /// <summary>The node's identity; null while the directory is empty.</summary>
     public NodeIdentity? Identity { get; private set; }
 
-    /// <summary>The temporary directory in which the caller builds the new contents of this data directory. Files under this path are ignored until
-    /// <see cref="CommitReplacement"/>.</summary>
+    /// <summary>
+    /// The temporary directory in which the caller builds the new contents of this data directory. Files under this
+    /// path are ignored until <see cref="CommitReplacement"/>.
+    /// </summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
     private IFileSystem Files => _guard ?? _files;
 
-    /// <summary>Returns the file system through which a running node must use this directory, so that its files stay at their paths. It is valid until this
-    /// object is disposed. The directory must have an identity.</summary>
+    /// <summary>
+    /// Returns the file system through which a running node must use this directory, so that its files stay at their
+    /// paths. It is valid until this object is disposed. The directory must have an identity.
+    /// </summary>
     public GuardedFileSystem Guard()
     {
         if (_guard is null)
         {
             _guard = new GuardedFileSystem(
-                _files, Path, DurableFiles.Combine(Path, LockName), _lock, DurableFiles.Combine(Path, OlderCopyName), [WalPath, SnapshotPath])
+                _files,
+                Path,
+                DurableFiles.Combine(Path, LockName),
+                _lock,
+                DurableFiles.Combine(Path, OlderCopyName),
+                [WalPath, SnapshotPath]
+            )
             {
                 IsReplacedByCopy = IsOwnIdentityAtPath,
             };
@@ -145,19 +193,30 @@ public sealed class DataDirectory : IDisposable
         return _guard;
     }
 
-    /// <summary>Reads which keys other than the current one are still on the disk, also in the archives of a recovery. <see cref="DataKeyId.None"/> stands for
-    /// plaintext. Any thread may call this while the node runs. A key that is left out stays out after a power cut, so the operator may drop it.</summary>
+    /// <summary>
+    /// Reads which keys other than the current one are still on the disk, also in the archives of a recovery.
+    /// <see cref="DataKeyId.None"/> stands for plaintext. Any thread may call this while the node runs. A key that is
+    /// left out stays out after a power cut, so the operator may drop it.
+    /// </summary>
     /// <exception cref="StorageIoException">The directory cannot be read.</exception>
     public DataKeyId[] FindOldKeys()
     {
-        IEnumerable<string> archives = _files.ListDirectories(Path)
-            .Where(name => name.StartsWith(DirectoryReplacement.ArchivePrefix, StringComparison.Ordinal) || name == DirectoryReplacement.TemporaryName)
+        IEnumerable<string> archives = _files
+            .ListDirectories(Path)
+            .Where(name =>
+                name.StartsWith(DirectoryReplacement.ArchivePrefix, StringComparison.Ordinal)
+                || name == DirectoryReplacement.TemporaryName
+            )
             .Select(name => DurableFiles.Combine(Path, name));
         FileLoss? repaired = _guard?.LastRepaired;
         HashSet<DataKeyId> found = [];
         foreach (string root in archives.Prepend(Path))
         {
-            foreach (string directory in new[] { WalName, SnapshotsName }.Select(name => DurableFiles.Combine(root, name)).Where(_files.DirectoryExists))
+            foreach (
+                string directory in new[] { WalName, SnapshotsName }
+                    .Select(name => DurableFiles.Combine(root, name))
+                    .Where(_files.DirectoryExists)
+            )
             {
                 found.UnionWith(StoredKeys.In(_files, directory));
             }
@@ -174,7 +233,10 @@ public sealed class DataDirectory : IDisposable
         return [.. found.Where(key => key != Keys.Current).OrderBy(key => key.Value)];
     }
 
-    /// <summary>The directory that receives the old contents during a replacement. The directory's name contains the new cluster's id.</summary>
+    /// <summary>
+    /// The directory that receives the old contents during a replacement. The directory's name contains the new
+    /// cluster's id.
+    /// </summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
     /// <summary>Records durably that this directory does not have the member's latest state.</summary>
@@ -187,11 +249,16 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
-    /// <exception cref="StorageIoException">Some files could not be removed. The leftover files are harmless.</exception>
+    /// <exception cref="StorageIoException">
+    /// Some files could not be removed. The leftover files are harmless.
+    /// </exception>
     public void DiscardReplacement() => DirectoryReplacement.Discard(_files, Path);
 
-    /// <summary>Replaces the identity, log and snapshots with those under <see cref="ReplacementPath"/>, and archives the old ones. A crash leaves either the
-    /// old or the new contents, because the next <see cref="Open"/> finishes an interrupted replacement.</summary>
+    /// <summary>
+    /// Replaces the identity, log and snapshots with those under <see cref="ReplacementPath"/>, and archives the old
+    /// ones. A crash leaves either the old or the new contents, because the next <see cref="Open"/> finishes an
+    /// interrupted replacement.
+    /// </summary>
     /// <exception cref="StorageIoException">It is unknown whether the old or the new contents are durable.</exception>
     public void CommitReplacement()
     {
@@ -200,8 +267,10 @@ public sealed class DataDirectory : IDisposable
         Identity = ReadIdentityFile(_files, Path);
     }
 
-    /// <summary>Deletes the identity, the log and the snapshots. The caller must first close the log and the snapshots. The deletion is atomic even across a
-    /// crash, because the next <see cref="Open"/> finishes it.</summary>
+    /// <summary>
+    /// Deletes the identity, the log and the snapshots. The caller must first close the log and the snapshots. The
+    /// deletion is atomic even across a crash, because the next <see cref="Open"/> finishes it.
+    /// </summary>
     /// <exception cref="StorageIoException">The directory's contents may or may not have been deleted.</exception>
     public void Erase()
     {
@@ -212,16 +281,25 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Makes an identity durable.</summary>
-    /// <remarks>The log is created before bootstrap is marked complete, so a bootstrapped node without a log must have lost it. A node that has lost its log
-    /// must not start, because it could vote twice in a term.</remarks>
-    /// <exception cref="StorageIoException">It is not known whether the old identity or the new one is durable.</exception>
+    /// <remarks>
+    /// The log is created before bootstrap is marked complete, so a bootstrapped node without a log must have lost it.
+    /// A node that has lost its log must not start, because it could vote twice in a term.
+    /// </remarks>
+    /// <exception cref="StorageIoException">
+    /// It is not known whether the old identity or the new one is durable.
+    /// </exception>
     public void WriteIdentity(NodeIdentity identity)
     {
         if (identity.State == BootstrapPhase.Formed && Identity?.State != BootstrapPhase.Formed)
         {
             if (Identity is null)
             {
-                DurableFiles.Replace(_files, Path, IdentityFile.Name, IdentityFile.Encode(identity with { State = BootstrapPhase.Forming }));
+                DurableFiles.Replace(
+                    _files,
+                    Path,
+                    IdentityFile.Name,
+                    IdentityFile.Encode(identity with { State = BootstrapPhase.Forming })
+                );
             }
 
             BeginLog(identity.Cluster);
@@ -231,8 +309,11 @@ public sealed class DataDirectory : IDisposable
         Identity = identity;
     }
 
-    /// <summary>Returns the instance id, which identifies this directory when its node asks to join a cluster. The id is generated once, and is durable before
-    /// this method returns. A node that crashes while joining retries with the same instance id. A node with a new disk gets a different id.</summary>
+    /// <summary>
+    /// Returns the instance id, which identifies this directory when its node asks to join a cluster. The id is
+    /// generated once, and is durable before this method returns. A node that crashes while joining retries with the
+    /// same instance id. A node with a new disk gets a different id.
+    /// </summary>
     /// <exception cref="DataDirectoryException">The file that holds the instance id is damaged.</exception>
     public ulong GetOrCreateInstance(Func<ulong> generate)
     {
@@ -240,16 +321,31 @@ public sealed class DataDirectory : IDisposable
         if (_files.FileExists(path))
         {
             byte[] text = DurableFiles.ReadAll(_files, path, InstanceBytes);
-            return text.Length == InstanceBytes
-                && ulong.TryParse(text.AsSpan(..^1), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong known) && known != 0
+            return
+                text.Length == InstanceBytes
+                && ulong.TryParse(
+                    text.AsSpan(..^1),
+                    NumberStyles.AllowHexSpecifier,
+                    CultureInfo.InvariantCulture,
+                    out ulong known
+                )
+                && known != 0
                 ? known
-                : throw new DataDirectoryException(path, 0,
+                : throw new DataDirectoryException(
+                    path,
+                    0,
                     "the file should hold sixteen hexadecimal digits: it was damaged or edited. This node has not joined yet, so delete the directory "
-                    + "and start it again");
+                        + "and start it again"
+                );
         }
 
         ulong generated = Math.Max(1, generate());
-        DurableFiles.Replace(_files, Path, InstanceName, Encoding.ASCII.GetBytes(generated.ToString("x16", CultureInfo.InvariantCulture) + "\n"));
+        DurableFiles.Replace(
+            _files,
+            Path,
+            InstanceName,
+            Encoding.ASCII.GetBytes(generated.ToString("x16", CultureInfo.InvariantCulture) + "\n")
+        );
         return generated;
     }
 
@@ -278,7 +374,8 @@ public sealed class DataDirectory : IDisposable
     {
         if (files.DirectoryExists(path))
         {
-            // Validate the directory before locking it: locking creates a file, and a rejected directory must stay unchanged.
+            // Validate the directory before locking it: locking creates a file, and a rejected directory must stay
+            // unchanged.
             if (!DirectoryReplacement.IsPending(files, path) && !IsErasing(files, path))
             {
                 _ = ReadIdentity(files, path, requiresLog);
@@ -289,12 +386,16 @@ public sealed class DataDirectory : IDisposable
             DurableFiles.CreateDirectory(files, path.TrimEnd('/'));
         }
 
-        IDisposable held = files.TryLock(DurableFiles.Combine(path, LockName)) ?? throw new DataDirectoryException(
-            path, -1, "another process is using this data directory. Stop it, or give this node its own directory (--data)");
+        IDisposable held = files.TryLock(DurableFiles.Combine(path, LockName))
+            ?? throw new DataDirectoryException(
+                path,
+                -1,
+                "another process is using this data directory. Stop it, or give this node its own directory (--data)"
+            );
         try
         {
-            // Read the identity again under the lock, because another process may have changed it. Sync the directory first, because the previous process may
-            // have died before syncing the directory.
+            // Read the identity again under the lock, because another process may have changed it. Sync the directory
+            // first, because the previous process may have died before syncing the directory.
             files.SyncDirectory(path);
             if (DirectoryReplacement.IsPending(files, path))
             {
@@ -322,8 +423,11 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    // Erase renames identity.json to "erasing". Verify the checksum, in case another program created a file named "erasing".
-    private static bool IsErasing(IFileSystem files, string path) => DurableFiles.Combine(path, ErasingName) is var marker && files.FileExists(marker)
+    // Erase renames identity.json to "erasing". Verify the checksum, in case another program created a file named
+    // "erasing".
+    private static bool IsErasing(IFileSystem files, string path) =>
+        DurableFiles.Combine(path, ErasingName) is var marker
+        && files.FileExists(marker)
         && IdentityFile.Decode(marker, DurableFiles.ReadAll(files, marker, IdentityFile.MaxLengthBytes)) is not null;
 
     private static void FinishErasing(IFileSystem files, string path)
@@ -333,7 +437,12 @@ public sealed class DataDirectory : IDisposable
             DirectoryReplacement.DeleteTree(files, DurableFiles.Combine(path, name));
         }
 
-        foreach (string name in files.ListFiles(path).Intersect([InstanceName, QuarantineMarker.Name, OlderCopyName]).ToArray())
+        foreach (
+            string name in files
+                .ListFiles(path)
+                .Intersect([InstanceName, QuarantineMarker.Name, OlderCopyName])
+                .ToArray()
+        )
         {
             files.Delete(DurableFiles.Combine(path, name));
         }
@@ -347,7 +456,9 @@ public sealed class DataDirectory : IDisposable
     {
         try
         {
-            return ReadIdentityFile(_files, Path) is { } found && found.Cluster == Identity?.Cluster && found.Node == Identity.Node;
+            return ReadIdentityFile(_files, Path) is { } found
+                && found.Cluster == Identity?.Cluster
+                && found.Node == Identity.Node;
         }
         catch (DataDirectoryException)
         {
@@ -371,7 +482,10 @@ public sealed class DataDirectory : IDisposable
             return null;
         }
 
-        return IdentityFile.Decode(identityPath, DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes));
+        return IdentityFile.Decode(
+            identityPath,
+            DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes)
+        );
     }
 
     private static NodeIdentity? ReadIdentity(IFileSystem files, string path, bool requiresLog)
@@ -391,15 +505,23 @@ public sealed class DataDirectory : IDisposable
 
     private static void CheckEmpty(IFileSystem files, string path)
     {
-        string? foreign = files.ListFiles(path)
-            .FirstOrDefault(
-            name => name is not LockName and not InstanceName and not (InstanceName + DurableFiles.TemporarySuffix) and not (IdentityFile.Name
-            + DurableFiles.TemporarySuffix))
+        string? foreign = files
+            .ListFiles(path)
+            .FirstOrDefault(name =>
+                name
+                    is not LockName
+                        and not InstanceName
+                        and not (InstanceName + DurableFiles.TemporarySuffix)
+                        and not (IdentityFile.Name + DurableFiles.TemporarySuffix)
+            )
             ?? files.ListDirectories(path).FirstOrDefault(name => name != LostAndFound);
         if (foreign is not null)
         {
-            throw new DataDirectoryException(path, -1,
-                $"not a node's directory (it holds {foreign}): choose another, or an empty one");
+            throw new DataDirectoryException(
+                path,
+                -1,
+                $"not a node's directory (it holds {foreign}): choose another, or an empty one"
+            );
         }
     }
 }

@@ -2,10 +2,16 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
-/// <summary>Replaces the identity, log and snapshots of a data directory, and archives the old ones. The replacement is atomic, even across a crash.</summary>
-/// <remarks>The new contents are built in <c>recovery.tmp</c>, which a node ignores. Renaming <c>recovery.tmp</c> to <c>recovery</c> is the commit point. After
-/// the commit point, any process that opens the data directory starts by moving the remaining new files into place. The identity file is moved last, so the
-/// replacement is unfinished as long as the <c>recovery</c> directory contains that file. <c>FORMAT.md</c> covers every crash.</remarks>
+/// <summary>
+/// Replaces the identity, log and snapshots of a data directory, and archives the old ones. The replacement is atomic,
+/// even across a crash.
+/// </summary>
+/// <remarks>
+/// The new contents are built in <c>recovery.tmp</c>, which a node ignores. Renaming <c>recovery.tmp</c> to
+/// <c>recovery</c> is the commit point. After the commit point, any process that opens the data directory starts by
+/// moving the remaining new files into place. The identity file is moved last, so the replacement is unfinished as long
+/// as the <c>recovery</c> directory contains that file. <c>FORMAT.md</c> covers every crash.
+/// </remarks>
 internal static class DirectoryReplacement
 {
     /// <summary>Where the new contents are built.</summary>
@@ -17,9 +23,13 @@ internal static class DirectoryReplacement
     private const string PendingName = "recovery";
 
     /// <summary>True if a replacement is committed but not finished.</summary>
-    internal static bool IsPending(IFileSystem files, string path) => files.FileExists(DurableFiles.Combine(PendingPath(path), IdentityFile.Name));
+    internal static bool IsPending(IFileSystem files, string path) =>
+        files.FileExists(DurableFiles.Combine(PendingPath(path), IdentityFile.Name));
 
-    /// <summary>Removes the files of an earlier, uncommitted attempt. The removal need not be durable, because uncommitted files are ignored.</summary>
+    /// <summary>
+    /// Removes the files of an earlier, uncommitted attempt. The removal need not be durable, because uncommitted files
+    /// are ignored.
+    /// </summary>
     internal static void Discard(IFileSystem files, string path)
     {
         string temporary = DurableFiles.Combine(path, TemporaryName);
@@ -32,8 +42,8 @@ internal static class DirectoryReplacement
     /// <summary>Commits the replacement. The contents of <see cref="TemporaryName"/> must be durable.</summary>
     internal static void Commit(IFileSystem files, string path, string lockName)
     {
-        // A completed replacement leaves the recovery directory behind, with only a lock file in it. Delete the old lock file, because a rename can replace
-        // only an empty directory.
+        // A completed replacement leaves the recovery directory behind, with only a lock file in it. Delete the old
+        // lock file, because a rename can replace only an empty directory.
         string oldLock = DurableFiles.Combine(PendingPath(path), lockName);
         if (files.FileExists(oldLock))
         {
@@ -49,7 +59,9 @@ internal static class DirectoryReplacement
     internal static void Finish(IFileSystem files, string path, IReadOnlyList<string> names)
     {
         string identityPath = DurableFiles.Combine(PendingPath(path), IdentityFile.Name);
-        ClusterId replacement = IdentityFile.Decode(identityPath, DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes)).Cluster;
+        ClusterId replacement = IdentityFile
+            .Decode(identityPath, DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes))
+            .Cluster;
         string archive = ArchivePath(path, replacement);
         files.CreateDirectory(archive);
         files.SyncDirectory(path);
@@ -61,10 +73,15 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>The archive directory for the old data. The archive's name contains <paramref name="replacement"/>, which is the new cluster's id.</summary>
-    internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
+    /// <summary>
+    /// The archive directory for the old data. The archive's name contains <paramref name="replacement"/>, which is the
+    /// new cluster's id.
+    /// </summary>
+    internal static string ArchivePath(string path, ClusterId replacement) =>
+        DurableFiles.Combine(path, ArchivePrefix + replacement);
 
-    // A marker describes the old state, so it is archived first. The marker may already be gone if this replacement is being resumed.
+    // A marker describes the old state, so it is archived first. The marker may already be gone if this replacement is
+    // being resumed.
     private static void ArchiveMarker(IFileSystem files, string path, string archive, string name)
     {
         string marker = DurableFiles.Combine(path, name);

@@ -11,8 +11,10 @@ namespace RaftStore.Storage;
 /// <param name="HasMajority">False if no majority agreed on a hash, so that the correct state is unknown.</param>
 public sealed record QuarantineInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
-/// <summary>The file that marks this node's state as corrupt. Only the file's existence matters. The content is informational, so even a damaged file counts as
-/// a marker. Not thread-safe.</summary>
+/// <summary>
+/// The file that marks this node's state as corrupt. Only the file's existence matters. The content is informational,
+/// so even a damaged file counts as a marker. Not thread-safe.
+/// </summary>
 /// <param name="keepsHashes">False in an encrypted directory, where a state hash could confirm a guessed value.</param>
 public sealed class QuarantineMarker(IFileSystem files, string directory, bool keepsHashes)
 {
@@ -36,8 +38,10 @@ public sealed class QuarantineMarker(IFileSystem files, string directory, bool k
 
         try
         {
-            QuarantineInfo info = JsonSerializer.Deserialize(DurableFiles.ReadAll(files, Path, MaxLengthBytes), QuarantineJson.Default.QuarantineInfo)
-                ?? Unreadable;
+            QuarantineInfo info = JsonSerializer.Deserialize(
+                DurableFiles.ReadAll(files, Path, MaxLengthBytes),
+                QuarantineJson.Default.QuarantineInfo
+            ) ?? Unreadable;
             return info with { Index = Math.Max(0, info.Index) };
         }
         catch (Exception failure) when (failure is DataDirectoryException or JsonException)
@@ -51,10 +55,20 @@ public sealed class QuarantineMarker(IFileSystem files, string directory, bool k
     public void Write(QuarantineInfo info)
     {
         QuarantineInfo kept = keepsHashes ? info : info with { OwnHash = "", OtherHash = "" };
-        DurableFiles.Replace(files, directory, Name, JsonSerializer.SerializeToUtf8Bytes(kept, QuarantineJson.Default.QuarantineInfo));
+        DurableFiles.Replace(
+            files,
+            directory,
+            Name,
+            JsonSerializer.SerializeToUtf8Bytes(kept, QuarantineJson.Default.QuarantineInfo)
+        );
     }
 }
 
-[JsonSourceGenerationOptions(JsonSerializerDefaults.Strict, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true, NewLine = "\n")]
+[JsonSourceGenerationOptions(
+    JsonSerializerDefaults.Strict,
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    WriteIndented = true,
+    NewLine = "\n"
+)]
 [JsonSerializable(typeof(QuarantineInfo))]
 internal sealed partial class QuarantineJson : JsonSerializerContext;

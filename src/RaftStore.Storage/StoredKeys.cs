@@ -5,10 +5,16 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage;
 
-/// <summary>Finds out which keys the files of a data directory need. Each file holds the data of only one key, and names it in its header.</summary>
+/// <summary>
+/// Finds out which keys the files of a data directory need. Each file holds the data of only one key, and names it in
+/// its header.
+/// </summary>
 internal static class StoredKeys
 {
-    /// <summary>The keys of the segments and snapshots in one directory, with <see cref="DataKeyId.None"/> for plaintext. A node may be using it.</summary>
+    /// <summary>
+    /// The keys of the segments and snapshots in one directory, with <see cref="DataKeyId.None"/> for plaintext. A node
+    /// may be using it.
+    /// </summary>
     /// <exception cref="StorageIoException">The directory cannot be read.</exception>
     internal static IEnumerable<DataKeyId> In(IFileSystem files, string directory) =>
         files.ListFiles(directory).Select(name => KeyOf(files, directory, name)).OfType<DataKeyId>();
@@ -24,7 +30,9 @@ internal static class StoredKeys
                 using IFile segment = files.Open(path, FileOpenMode.Read);
                 Span<byte> start = stackalloc byte[SegmentHeader.Bytes];
                 int count = segment.Read(0, start);
-                return SegmentHeader.TryDecode(start[..count], out SegmentHeader header, out _, out _) ? header.Key : null;
+                return SegmentHeader.TryDecode(start[..count], out SegmentHeader header, out _, out _)
+                    ? header.Key
+                    : null;
             }
 
             bool isSnapshot = name.Contains(".snap", StringComparison.Ordinal) || name == SnapshotReceiver.Name;

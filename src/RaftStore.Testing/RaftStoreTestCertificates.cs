@@ -6,7 +6,10 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Testing;
 
-/// <summary>The CA of a test cluster with TLS, and its PEM files. The files are in a temporary directory, which is deleted with the cluster.</summary>
+/// <summary>
+/// The CA of a test cluster with TLS, and its PEM files. The files are in a temporary directory, which is deleted with
+/// the cluster.
+/// </summary>
 public sealed class RaftStoreTestCertificates : IDisposable
 {
     private const int ValidDays = 365;
@@ -18,35 +21,57 @@ public sealed class RaftStoreTestCertificates : IDisposable
     /// <param name="name">The CA's common name; null for one that no other CA has.</param>
     /// <param name="parent">The CA that signs this one; null for a root.</param>
     /// <param name="days">How long the CA is valid from now.</param>
-    internal RaftStoreTestCertificates(string? name = null, RaftStoreTestCertificates? parent = null, int days = CaValidDays) => CreateCa(name, parent, days);
+    internal RaftStoreTestCertificates(
+        string? name = null,
+        RaftStoreTestCertificates? parent = null,
+        int days = CaValidDays
+    ) => CreateCa(name, parent, days);
 
-    /// <summary>The CA that has signed the nodes' certificate, and that the nodes trust for client certificates.</summary>
+    /// <summary>
+    /// The CA that has signed the nodes' certificate, and that the nodes trust for client certificates.
+    /// </summary>
     public string CaFile => Path.Combine(_directory.FullName, "ca.crt");
 
-    /// <summary>The certificate and the key of all nodes. The nodes reload this file within seconds, and when they restart.</summary>
+    /// <summary>
+    /// The certificate and the key of all nodes. The nodes reload this file within seconds, and when they restart.
+    /// </summary>
     public string NodeFile => Path.Combine(_directory.FullName, "node.pem");
 
     /// <summary>A client certificate with its key. It names no user.</summary>
     internal string ClientFile => Path.Combine(_directory.FullName, "client.pem");
 
     /// <summary>Trusts this CA alone.</summary>
-    internal X509ChainPolicy Policy => new()
-    {
-        TrustMode = X509ChainTrustMode.CustomRootTrust,
-        RevocationMode = X509RevocationMode.NoCheck,
-        CustomTrustStore = { _authority },
-    };
+    internal X509ChainPolicy Policy =>
+        new()
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            CustomTrustStore = { _authority },
+        };
 
     /// <summary>Issues a certificate for a client, or for a node on this machine.</summary>
     /// <param name="name">The common name. A client with this certificate is the user of that name.</param>
     /// <param name="notBefore">The start of the validity; a day ago by default.</param>
     /// <param name="notAfter">The end of the validity; in a year by default.</param>
     /// <returns>The certificate and its private key, as PEM text.</returns>
-    public (string Certificate, string Key) Issue(string name, DateTimeOffset? notBefore = null, DateTimeOffset? notAfter = null)
+    public (string Certificate, string Key) Issue(
+        string name,
+        DateTimeOffset? notBefore = null,
+        DateTimeOffset? notAfter = null
+    )
     {
         // Strict clients, such as Python 3.13, demand the identifier of the CA's key.
-        var issuer = X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_authority, includeKeyIdentifier: true, includeIssuerAndSerial: false);
-        return Sign(name, notBefore ?? InDays(-1), notAfter ?? InDays(ValidDays), [HostNames("localhost", "127.0.0.1"), issuer]);
+        var issuer = X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
+            _authority,
+            includeKeyIdentifier: true,
+            includeIssuerAndSerial: false
+        );
+        return Sign(
+            name,
+            notBefore ?? InDays(-1),
+            notAfter ?? InDays(ValidDays),
+            [HostNames("localhost", "127.0.0.1"), issuer]
+        );
     }
 
     /// <summary>Replaces the CA, and rewrites all files of the cluster. Restart the nodes afterwards.</summary>
@@ -61,8 +86,17 @@ public sealed class RaftStoreTestCertificates : IDisposable
     /// <param name="extensions">What it says besides its host.</param>
     internal TlsPaths IssueFiles(string file, string host, bool isExpired = false, X509Extension[]? extensions = null)
     {
-        (string certificate, string key) = Sign(host, InDays(-ValidDays), InDays(isExpired ? -1 : ValidDays), [HostNames(host), .. extensions ?? []]);
-        TlsPaths paths = new(Path.Combine(_directory.FullName, file + ".crt"), Path.Combine(_directory.FullName, file + ".key"), CaFile);
+        (string certificate, string key) = Sign(
+            host,
+            InDays(-ValidDays),
+            InDays(isExpired ? -1 : ValidDays),
+            [HostNames(host), .. extensions ?? []]
+        );
+        TlsPaths paths = new(
+            Path.Combine(_directory.FullName, file + ".crt"),
+            Path.Combine(_directory.FullName, file + ".key"),
+            CaFile
+        );
         File.WriteAllText(paths.Key, key);
         File.WriteAllText(paths.Certificate, certificate);
         return paths;
@@ -85,7 +119,11 @@ public sealed class RaftStoreTestCertificates : IDisposable
         (string certificate, string key) = Issue(user);
         return new SslClientAuthenticationOptions
         {
-            ClientCertificateContext = SslStreamCertificateContext.Create(X509Certificate2.CreateFromPem(certificate, key), null, offline: true),
+            ClientCertificateContext = SslStreamCertificateContext.Create(
+                X509Certificate2.CreateFromPem(certificate, key),
+                null,
+                offline: true
+            ),
             CertificateChainPolicy = Policy,
         };
     }
@@ -141,10 +179,16 @@ public sealed class RaftStoreTestCertificates : IDisposable
         Write(NodeFile, Issue("node"));
         Write(ClientFile, Issue("test-client"));
 
-        static void Write(string path, (string Certificate, string Key) pair) => File.WriteAllText(path, pair.Certificate + pair.Key);
+        static void Write(string path, (string Certificate, string Key) pair) =>
+            File.WriteAllText(path, pair.Certificate + pair.Key);
     }
 
-    private (string Certificate, string Key) Sign(string name, DateTimeOffset notBefore, DateTimeOffset notAfter, X509Extension[] extensions)
+    private (string Certificate, string Key) Sign(
+        string name,
+        DateTimeOffset notBefore,
+        DateTimeOffset notAfter,
+        X509Extension[] extensions
+    )
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256);
@@ -157,6 +201,12 @@ public sealed class RaftStoreTestCertificates : IDisposable
     private X509Certificate2 Sign(CertificateRequest request, DateTimeOffset notBefore, DateTimeOffset notAfter)
     {
         using ECDsa key = _authority.GetECDsaPrivateKey()!;
-        return request.Create(_authority.SubjectName, X509SignatureGenerator.CreateForECDsa(key), notBefore, notAfter, RandomNumberGenerator.GetBytes(16));
+        return request.Create(
+            _authority.SubjectName,
+            X509SignatureGenerator.CreateForECDsa(key),
+            notBefore,
+            notAfter,
+            RandomNumberGenerator.GetBytes(16)
+        );
     }
 }

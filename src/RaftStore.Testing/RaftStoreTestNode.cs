@@ -9,7 +9,10 @@ using RaftStore.Testing.Network;
 
 namespace RaftStore.Testing;
 
-/// <summary>One node of a <see cref="RaftStoreTestCluster"/>. A node keeps its address and its data across restarts. Thread-safe.</summary>
+/// <summary>
+/// One node of a <see cref="RaftStoreTestCluster"/>. A node keeps its address and its data across restarts.
+/// Thread-safe.
+/// </summary>
 public sealed class RaftStoreTestNode
 {
     /// <summary>How long to wait for a node to confirm its leadership before trying the other nodes.</summary>
@@ -22,18 +25,32 @@ public sealed class RaftStoreTestNode
     private volatile RunningServer? _instance;
 
     internal RaftStoreTestNode(
-        RaftStoreTestCluster cluster, string name, string? zone, IPEndPoint clientAddress, IReadOnlyDictionary<string, string> members,
-        RaftStoreTestClusterOptions options)
+        RaftStoreTestCluster cluster,
+        string name,
+        string? zone,
+        IPEndPoint clientAddress,
+        IReadOnlyDictionary<string, string> members,
+        RaftStoreTestClusterOptions options
+    )
     {
         Dictionary<string, string> flags = new(options.Flags);
         if (cluster.Certificates is { } files)
         {
-            (flags["tls-cert"], flags["tls-key"], flags["tls-client-ca"]) = (files.NodeFile, files.NodeFile, files.CaFile);
+            (flags["tls-cert"], flags["tls-key"], flags["tls-client-ca"]) = (
+                files.NodeFile,
+                files.NodeFile,
+                files.CaFile
+            );
             flags["tls-client-auth"] = options.RequireClientCertificates ? "required" : "optional";
         }
 
         string scheme = flags.ContainsKey("tls-cert") ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
-        (_cluster, _clientAddress, Name, Endpoint) = (cluster, clientAddress, name, new Uri($"{scheme}://{clientAddress}"));
+        (_cluster, _clientAddress, Name, Endpoint) = (
+            cluster,
+            clientAddress,
+            name,
+            new Uri($"{scheme}://{clientAddress}")
+        );
         _options = new RaftStoreServerOptions
         {
             Name = name,
@@ -43,7 +60,11 @@ public sealed class RaftStoreTestNode
             ListenUrl = $"{scheme}://127.0.0.1:0",
             InitialCluster = members,
             LoggerFactory = options.LoggerFactory,
-            Flags = new Dictionary<string, string>(flags) { ["advertise"] = $"{scheme}://{clientAddress}", ["enable-fault-injection"] = "true" },
+            Flags = new Dictionary<string, string>(flags)
+            {
+                ["advertise"] = $"{scheme}://{clientAddress}",
+                ["enable-fault-injection"] = "true",
+            },
         };
     }
 
@@ -56,35 +77,48 @@ public sealed class RaftStoreTestNode
     /// <summary>Where the node serves RaftStore's HTTP API, etcd's API and the dashboard.</summary>
     public Uri Endpoint { get; }
 
-    /// <summary>False after the node was killed or stopped, until it restarts. A frozen node counts as running.</summary>
+    /// <summary>
+    /// False after the node was killed or stopped, until it restarts. A frozen node counts as running.
+    /// </summary>
     public bool IsRunning => _instance is { Server.Stopping.IsCancellationRequested: false };
 
     /// <summary>True once this node has applied the zone of every member.</summary>
-    internal bool KnowsAllZones => _instance?.Host.Replica?.Status.AppliedConfiguration.Members.All(member => member.Zone.Length > 0) == true;
+    internal bool KnowsAllZones =>
+        _instance?.Host.Replica?.Status.AppliedConfiguration.Members.All(member => member.Zone.Length > 0) == true;
 
     internal string PeerAddress => _options.InitialCluster![Name];
 
     internal bool IsFrozen => _link.IsCut;
 
-    /// <summary>Ends the node like a crash: its connections close, requests get no response, and leadership is not transferred. New connections are
-    /// refused. Does nothing if the node is down.</summary>
+    /// <summary>
+    /// Ends the node like a crash: its connections close, requests get no response, and leadership is not transferred.
+    /// New connections are refused. Does nothing if the node is down.
+    /// </summary>
     public Task KillAsync() => _cluster.InTurnAsync(() => EndAsync(isGraceful: false));
 
-    /// <summary>Shuts the node down as for an upgrade: it transfers leadership and finishes its requests. Does nothing if the node is down.</summary>
+    /// <summary>
+    /// Shuts the node down as for an upgrade: it transfers leadership and finishes its requests. Does nothing if the
+    /// node is down.
+    /// </summary>
     public Task StopAsync() => _cluster.InTurnAsync(() => EndAsync(isGraceful: true));
 
-    /// <summary>Starts the node again with its data, after killing it if it runs. A partition still applies. This method does not wait for a quorum; see
-    /// <see cref="WaitUntilReadyAsync"/>.</summary>
+    /// <summary>
+    /// Starts the node again with its data, after killing it if it runs. A partition still applies. This method does
+    /// not wait for a quorum; see <see cref="WaitUntilReadyAsync"/>.
+    /// </summary>
     /// <exception cref="ObjectDisposedException">The cluster was disposed.</exception>
-    public Task RestartAsync() => _cluster.InTurnAsync(async () =>
-    {
-        _cluster.ThrowIfDisposed();
-        await EndAsync(isGraceful: false).ConfigureAwait(false);
-        await StartAsync(CancellationToken.None).ConfigureAwait(false);
-    });
+    public Task RestartAsync() =>
+        _cluster.InTurnAsync(async () =>
+        {
+            _cluster.ThrowIfDisposed();
+            await EndAsync(isGraceful: false).ConfigureAwait(false);
+            await StartAsync(CancellationToken.None).ConfigureAwait(false);
+        });
 
-    /// <summary>Makes the node unresponsive, like a machine that hangs. A frozen node accepts connections and keeps them open, but exchanges no data with
-    /// clients or other nodes. The node's timers keep running.</summary>
+    /// <summary>
+    /// Makes the node unresponsive, like a machine that hangs. A frozen node accepts connections and keeps them open,
+    /// but exchanges no data with clients or other nodes. The node's timers keep running.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The node is down.</exception>
     public void Freeze()
     {
@@ -93,7 +127,9 @@ public sealed class RaftStoreTestNode
         _cluster.ApplyFaults();
     }
 
-    /// <summary>Ends <see cref="Freeze"/>. The resumed node receives the requests that clients sent while it was frozen.</summary>
+    /// <summary>
+    /// Ends <see cref="Freeze"/>. The resumed node receives the requests that clients sent while it was frozen.
+    /// </summary>
     public void Resume()
     {
         _link.Restore();
@@ -104,12 +140,17 @@ public sealed class RaftStoreTestNode
     /// <exception cref="InvalidOperationException">The node is down.</exception>
     /// <exception cref="TimeoutException">The node did not catch up within a minute.</exception>
     public Task WaitUntilReadyAsync(CancellationToken cancellationToken = default) =>
-        RaftStoreTestCluster.WithinDeadlineAsync($"The node {Name} did not become ready", Running.Server.WaitUntilReadyAsync, cancellationToken);
+        RaftStoreTestCluster.WithinDeadlineAsync(
+            $"The node {Name} did not become ready",
+            Running.Server.WaitUntilReadyAsync,
+            cancellationToken
+        );
 
     /// <summary>The node's name.</summary>
     public override string ToString() => Name;
 
-    private RunningServer Running => _instance ?? throw new InvalidOperationException($"The node {Name} is down: call RestartAsync first.");
+    private RunningServer Running =>
+        _instance ?? throw new InvalidOperationException($"The node {Name} is down: call RestartAsync first.");
 
     internal async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -157,13 +198,18 @@ public sealed class RaftStoreTestNode
     {
         var files = (MemoryFileSystem)_options.FileSystem!;
         files.Paths.ToList().ForEach(files.Delete);
-        files.ListDirectories(_options.DataDirectory).ToList().ForEach(name => files.DeleteDirectory($"{_options.DataDirectory}/{name}"));
+        files
+            .ListDirectories(_options.DataDirectory)
+            .ToList()
+            .ForEach(name => files.DeleteDirectory($"{_options.DataDirectory}/{name}"));
         return (files, _options.DataDirectory);
     }
 
     /// <summary>Drops all messages to and from these nodes, and no others.</summary>
     internal void Drop(string[] peers) =>
-        _instance?.Host.Faults!.Change(_ => FaultPlan.None.With(new(peers, peers, new PeerFault(Drops: true, 0), null, null)));
+        _instance?.Host.Faults!.Change(_ =>
+            FaultPlan.None.With(new(peers, peers, new PeerFault(Drops: true, 0), null, null))
+        );
 
     /// <summary>True if a majority has just confirmed that this node leads.</summary>
     internal async Task<bool> IsLeaderAsync()
@@ -173,11 +219,16 @@ public sealed class RaftStoreTestNode
             return false;
         }
 
-        return Leads() && await replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs).ConfigureAwait(false) == RefusalReason.None && Leads();
+        return Leads()
+            && await replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs).ConfigureAwait(false)
+                == RefusalReason.None
+            && Leads();
 
         bool Leads() => IsRunning && !IsFrozen && replica.Status is var status && status.Leader == status.Id;
     }
 
-    /// <summary>The node's running server; each restart creates a new one. Clients reach the server only through the relay.</summary>
+    /// <summary>
+    /// The node's running server; each restart creates a new one. Clients reach the server only through the relay.
+    /// </summary>
     private sealed record RunningServer(RaftStoreServer Server, NodeHost Host, TcpRelay Relay);
 }

@@ -52,7 +52,9 @@ internal sealed class HistoryCheck
             }
         }
 
-        foreach ((string key, HistoryContradiction contradiction) in _ranges.AddObservations().Take(_options.MaxViolations))
+        foreach (
+            (string key, HistoryContradiction contradiction) in _ranges.AddObservations().Take(_options.MaxViolations)
+        )
         {
             Report(key, contradiction);
         }
@@ -64,8 +66,20 @@ internal sealed class HistoryCheck
             Check(facts);
         }
 
-        Verdict verdict = _violations.Count > 0 ? Verdict.NotLinearizable : _givenUp.Count > 0 ? Verdict.GaveUp : Verdict.Linearizable;
-        return new CheckResult(verdict, _violations, _givenUp, _history.Count, _keys.Count, _pruned, _steps, _clock.Elapsed);
+        Verdict verdict =
+            _violations.Count > 0 ? Verdict.NotLinearizable
+            : _givenUp.Count > 0 ? Verdict.GaveUp
+            : Verdict.Linearizable;
+        return new CheckResult(
+            verdict,
+            _violations,
+            _givenUp,
+            _history.Count,
+            _keys.Count,
+            _pruned,
+            _steps,
+            _clock.Elapsed
+        );
     }
 
     private static void Validate(Operation operation)
@@ -78,7 +92,8 @@ internal sealed class HistoryCheck
         if (operation.Outcome == OperationOutcome.Ok && operation.CompletedAt < operation.InvokedAt)
         {
             throw new ArgumentException(
-                $"An operation on '{operation.Key}' completed at {operation.CompletedAt}, before it was sent at {operation.InvokedAt}.");
+                $"An operation on '{operation.Key}' completed at {operation.CompletedAt}, before it was sent at {operation.InvokedAt}."
+            );
         }
     }
 
@@ -94,7 +109,9 @@ internal sealed class HistoryCheck
             _keys[operation.Key] = facts = new KeyObservations(operation.Key);
         }
 
-        bool isRefused = operation.Outcome == OperationOutcome.NotApplied || (operation.Outcome == OperationOutcome.Ok && !operation.Changed);
+        bool isRefused =
+            operation.Outcome == OperationOutcome.NotApplied
+            || (operation.Outcome == OperationOutcome.Ok && !operation.Changed);
         if (operation.Kind == OperationKind.Put && isRefused)
         {
             facts.AddRefused(operation);
@@ -119,11 +136,20 @@ internal sealed class HistoryCheck
             foreach (KnownWrite write in facts.Known)
             {
                 Operation source = write.Event.Source;
-                if (!made.TryAdd(write.Revision, (source, facts.WitnessOf(write))) && !ReferenceEquals(made[write.Revision].Source, source))
+                if (
+                    !made.TryAdd(write.Revision, (source, facts.WitnessOf(write)))
+                    && !ReferenceEquals(made[write.Revision].Source, source)
+                )
                 {
                     facts.Contradict(
-                        new HistoryContradiction($"two writes made revision {write.Revision}", made[write.Revision].Source, made[write.Revision].Witness,
-                        source, facts.WitnessOf(write)));
+                        new HistoryContradiction(
+                            $"two writes made revision {write.Revision}",
+                            made[write.Revision].Source,
+                            made[write.Revision].Witness,
+                            source,
+                            facts.WitnessOf(write)
+                        )
+                    );
                 }
             }
         }
@@ -165,7 +191,9 @@ internal sealed class HistoryCheck
     }
 
     /// <summary>Reports the smallest set of operations that proves the violation.</summary>
-    /// <param name="disagreement">A contradiction found without a search, if any. The contradiction becomes the title of the reported violation.</param>
+    /// <param name="disagreement">
+    /// A contradiction found without a search, if any. The contradiction becomes the title of the reported violation.
+    /// </param>
     private void ReportMinimal(KeyObservations facts, string? disagreement)
     {
         if (IsFull)
@@ -173,12 +201,19 @@ internal sealed class HistoryCheck
             return;
         }
 
-        Violation violation = new Shrinker(facts.Key, _options).Shrink([.. facts.Events, .. facts.IsSettled ? _ranges.ReadsOf(facts.Key) : []]);
-        _violations.Add(disagreement is null ? violation : violation with
-        {
-            Title = OperationFormatter.Capitalised(disagreement),
-            Sentences = [.. violation.Sentences, OperationFormatter.Capitalised(disagreement) + "."],
-        });
+        Violation violation = new Shrinker(facts.Key, _options).Shrink([
+            .. facts.Events,
+            .. facts.IsSettled ? _ranges.ReadsOf(facts.Key) : [],
+        ]);
+        _violations.Add(
+            disagreement is null
+                ? violation
+                : violation with
+                {
+                    Title = OperationFormatter.Capitalised(disagreement),
+                    Sentences = [.. violation.Sentences, OperationFormatter.Capitalised(disagreement) + "."],
+                }
+        );
     }
 
     private bool IsOver() => _options.Time != Timeout.InfiniteTimeSpan && _clock.Elapsed > _options.Time;
@@ -191,8 +226,17 @@ internal sealed class HistoryCheck
         }
 
         Operation[] piece = [.. contradiction.Piece.Distinct().OrderBy(operation => operation.InvokedAt)];
-        IEnumerable<string> sentences = piece.Select(operation => OperationFormatter.Describe(operation, _options.UnitsPerSecond))
+        IEnumerable<string> sentences = piece
+            .Select(operation => OperationFormatter.Describe(operation, _options.UnitsPerSecond))
             .Append(OperationFormatter.Capitalised(contradiction.Title) + ".");
-        _violations.Add(new Violation(key, OperationFormatter.Capitalised(contradiction.Title), piece, [.. sentences], IsShortest: true));
+        _violations.Add(
+            new Violation(
+                key,
+                OperationFormatter.Capitalised(contradiction.Title),
+                piece,
+                [.. sentences],
+                IsShortest: true
+            )
+        );
     }
 }

@@ -6,11 +6,12 @@ using RaftStore.Verification.Search;
 namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
-/// <remarks> A removed operation is treated as having an unknown outcome. A read that was removed from the history is ignored. A write that was removed may
-/// have taken effect at any time after it was sent, or never. Removing operations never makes a linearizable history non-linearizable. If the shrunken history
-/// (called a piece) is not linearizable, neither is the whole history. Shrinking has three steps. The first two shrinking steps cut operations from the end and
-/// from the start of the history, as long as the history still fails the check. The third shrinking step tries to remove ever smaller groups of operations,
-/// down to single operations.
+/// <remarks> A removed operation is treated as having an unknown outcome. A read that was removed from the history is
+/// ignored. A write that was removed may have taken effect at any time after it was sent, or never. Removing operations
+/// never makes a linearizable history non-linearizable. If the shrunken history (called a piece) is not linearizable,
+/// neither is the whole history. Shrinking has three steps. The first two shrinking steps cut operations from the end
+/// and from the start of the history, as long as the history still fails the check. The third shrinking step tries to
+/// remove ever smaller groups of operations, down to single operations.
 /// </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
@@ -30,8 +31,12 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return Describe(kept, byEnd, isShortest);
     }
 
-    /// <summary>Runs one shrinking step, unless shrinking is off. The history that a step returns must still be non-linearizable.</summary>
-    private KeyEvent[] Keep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) => options.ShrinkTimeout > TimeSpan.Zero ? step(events) : events;
+    /// <summary>
+    /// Runs one shrinking step, unless shrinking is off. The history that a step returns must still be
+    /// non-linearizable.
+    /// </summary>
+    private KeyEvent[] Keep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) =>
+        options.ShrinkTimeout > TimeSpan.Zero ? step(events) : events;
 
     private KeyEvent[] EarliestEnd(KeyEvent[] byEnd)
     {
@@ -46,10 +51,13 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return UpTo(byEnd, byEnd[high].To);
     }
 
-    private static KeyEvent[] UpTo(KeyEvent[] byEnd, long time) => [.. byEnd
-        .Where(entry => entry.From <= time)
-        .Select(entry => entry.To <= time ? entry : entry.Weakened())
-        .OfType<KeyEvent>()];
+    private static KeyEvent[] UpTo(KeyEvent[] byEnd, long time) =>
+        [
+            .. byEnd
+                .Where(entry => entry.From <= time)
+                .Select(entry => entry.To <= time ? entry : entry.Weakened())
+                .OfType<KeyEvent>(),
+        ];
 
     private KeyEvent[] LatestBeginning(KeyEvent[] byEnd)
     {
@@ -64,8 +72,10 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return byEnd[low..];
     }
 
-    /// <summary>Clears each operation's minimum revision, if the history still fails the check afterwards. An operation's minimum revision (floor) is the
-    /// highest revision that any client saw before the operation was sent.</summary>
+    /// <summary>
+    /// Clears each operation's minimum revision, if the history still fails the check afterwards. An operation's
+    /// minimum revision (floor) is the highest revision that any client saw before the operation was sent.
+    /// </summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = RevisionLowerBound.None })];
@@ -75,17 +85,26 @@ internal sealed class Shrinker(string key, CheckOptions options)
     private (KeyEvent[] Kept, bool IsDone) WithoutGroups(KeyEvent[] kept, KeyEvent[] all)
     {
         // Plain reads and writes are easier to understand, so the other operations are removed first.
-        foreach (Func<KeyEvent, bool> isObscure in new Func<KeyEvent,
-            bool>[] { entry => entry.Source.IsRange, entry => entry.IsPast, entry => entry.Source.IsWrite && entry.Effect == KeyWriteEffect.None })
+        foreach (
+            Func<KeyEvent, bool> isObscure in new Func<KeyEvent, bool>[]
+            {
+                entry => entry.Source.IsRange,
+                entry => entry.IsPast,
+                entry => entry.Source.IsWrite && entry.Effect == KeyWriteEffect.None,
+            }
+        )
         {
             KeyEvent[] rest = [.. kept.Where(entry => !isObscure(entry))];
-            kept = rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest)) ? rest : kept;
+            kept =
+                rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest))
+                    ? rest
+                    : kept;
         }
 
         for (int size = Math.Max(1, kept.Length / 2); ; size /= 2)
         {
             bool changed = false;
-            for (int from = 0; from < kept.Length;)
+            for (int from = 0; from < kept.Length; )
             {
                 if (IsTimeUp)
                 {
@@ -121,12 +140,21 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return all.Where(entry => !sources.Contains(entry.Source));
     }
 
-    private bool IsBad(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others) => IsBad(kept, others, out _, out _);
+    private bool IsBad(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others) =>
+        IsBad(kept, others, out _, out _);
 
-    private bool IsBad(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others, out string? reason, out LinearizationSearch? search)
+    private bool IsBad(
+        IReadOnlyCollection<KeyEvent> kept,
+        IEnumerable<KeyEvent> others,
+        out string? reason,
+        out LinearizationSearch? search
+    )
     {
         search = null;
-        KeyObservations facts = KeyObservations.Of(key, [.. kept, .. others.Select(entry => entry.Weakened()).OfType<KeyEvent>()]);
+        KeyObservations facts = KeyObservations.Of(
+            key,
+            [.. kept, .. others.Select(entry => entry.Weakened()).OfType<KeyEvent>()]
+        );
         reason = facts.Contradiction?.Title;
         if (reason is not null)
         {
@@ -140,8 +168,12 @@ internal sealed class Shrinker(string key, CheckOptions options)
             return true;
         }
 
-        search = new LinearizationSearch(problem,
-            new SearchLimits(options.MaxShrinkSteps, options.MaxMemoryBytes, () => IsTimeUp && options.ShrinkTimeout > TimeSpan.Zero));
+        search = new LinearizationSearch(
+            problem,
+            new SearchLimits(options.MaxShrinkSteps, options.MaxMemoryBytes, () =>
+                IsTimeUp && options.ShrinkTimeout > TimeSpan.Zero
+            )
+        );
         return search.Run() == SearchOutcome.None;
     }
 
@@ -154,12 +186,21 @@ internal sealed class Shrinker(string key, CheckOptions options)
         }
 
         IsBad(kept, Others(all, kept), out string? reason, out LinearizationSearch? search);
-        Operation[] piece = [.. kept.Where(entry => entry.IsCertain || entry.Source.Outcome == OperationOutcome.Unknown)
-            .SelectMany(entry => entry.Floor.By is { } told ? [told, entry.Source] : new[] { entry.Source })
-            .Distinct<Operation>(ReferenceEqualityComparer.Instance).OrderBy(operation => operation.InvokedAt)];
-        string title = $"No order explains {(piece.Length == 1 ? "this operation" : $"these {piece.Length} operations")} on '{OperationFormatter.Short(key)}'";
+        Operation[] piece =
+        [
+            .. kept.Where(entry => entry.IsCertain || entry.Source.Outcome == OperationOutcome.Unknown)
+                .SelectMany(entry => entry.Floor.By is { } told ? [told, entry.Source] : new[] { entry.Source })
+                .Distinct<Operation>(ReferenceEqualityComparer.Instance)
+                .OrderBy(operation => operation.InvokedAt),
+        ];
+        string title =
+            $"No order explains {(piece.Length == 1 ? "this operation" : $"these {piece.Length} operations")} on '{OperationFormatter.Short(key)}'";
         List<string> sentences =
-            [.. piece.Take(SearchDeadEnd.MaxOrder).Select(operation => OperationFormatter.Describe(operation, options.UnitsPerSecond, key))];
+        [
+            .. piece
+                .Take(SearchDeadEnd.MaxOrder)
+                .Select(operation => OperationFormatter.Describe(operation, options.UnitsPerSecond, key)),
+        ];
         if (piece.Length > SearchDeadEnd.MaxOrder)
         {
             sentences.Add($"And {piece.Length - SearchDeadEnd.MaxOrder} more.");
@@ -188,12 +229,14 @@ internal sealed class Shrinker(string key, CheckOptions options)
             _ => $"the key holds '{OperationFormatter.Short(search.ValueOf(end.State.Value))}'",
         };
         string awaited = end.Awaited.Count == 0 ? string.Empty : $", which {Describe(end.Awaited[0])} has yet to see";
-        string before = end.Placed.Count == 0
-            ? string.Empty : $" ({string.Join(", ", end.Placed.Select(entry => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)}"))})";
+        string before =
+            end.Placed.Count == 0
+                ? string.Empty
+                : $" ({string.Join(", ", end.Placed.Select(entry => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)}"))})";
         return $"The longest order explains {end.Depth} of them{before}. Then {state}{awaited}, and none of the operations that must come next "
             + $"fits: {string.Join("; or ", end.Next.Take(4).Select(Describe))}.";
     }
 
-    private string Describe(KeyEvent entry)
-        => $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)} ({OperationFormatter.Result(entry.Source, key)})";
+    private string Describe(KeyEvent entry) =>
+        $"client {entry.Source.Client} {OperationFormatter.What(entry.Source)} ({OperationFormatter.Result(entry.Source, key)})";
 }

@@ -23,39 +23,85 @@ namespace RaftStore.Kvctl;
 /// <summary>Lists the commands, parses a command line and runs it.</summary>
 internal static class CommandRunner
 {
-    /// <summary>How long an interrupted command may take to clean up. For example, <c>kvctl check</c> needs time to restart the nodes that it killed.</summary>
+    /// <summary>
+    /// How long an interrupted command may take to clean up. For example, <c>kvctl check</c> needs time to restart the
+    /// nodes that it killed.
+    /// </summary>
     private static readonly TimeSpan TerminationTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>Builds the command tree. <c>kvctl --help</c> lists the groups and their commands in this order.</summary>
-    public static KvctlRootCommand CreateRoot(CommandIo io) => new(io)
-    {
+    /// <summary>
+    /// Builds the command tree. <c>kvctl --help</c> lists the groups and their commands in this order.
+    /// </summary>
+    public static KvctlRootCommand CreateRoot(CommandIo io) =>
+        new(io)
         {
-            "Keys",
-            PutCommand.Create(), GetCommand.Create(), EditCommand.Create(), DelCommand.Create(), ListCommand.Create(), WatchCommand.Create(),
-            TxnCommand.Create()
-        },
-        {
-            "History and undo",
-            LogCommand.Create(), LogCommand.CreateHistory(), DiffCommand.Create(), RevertCommand.CreateUndo(), RevertCommand.Create(), CompactCommand.Create()
-        },
-        { "Leases and locks", LeaseCommand.Create(), LockCommand.Create(), LocksCommand.Create(), LockCommand.CreateElect() },
-        {
-            "Cluster",
-            StatusCommand.Create(), TopCommand.Create(), DoctorCommand.Create(), MemberCommand.Create(), MemberCommand.CreateTransfer(),
-            SettingsCommand.Create(), QuotaCommand.Create(), UpgradeCommand.Create(), DebugCommand.Create()
-        },
-        { "Backup and migration", SnapshotCommand.Create(), BackupCommand.Create(), ExportCommand.Create(), ImportCommand.Create() },
-        {
-            "Security",
-            AuthCommand.CreateLogin(), AuthCommand.CreateLogout(), AuthCommand.Create(), UserCommand.Create(), RoleCommand.Create(), TokenCommand.Create(),
-            IssuerCommand.Create(), TlsCommand.Create()
-        },
-        {
-            "Tests and tools",
-            ClusterCommand.Create(RunAsync), ChaosCommand.Create(), BenchCommand.Create(), CheckCommand.Create(), ContextCommand.Create(),
-            CompletionCommand.Create(), CommandHelp.CreateOptions()
-        },
-    };
+            {
+                "Keys",
+                PutCommand.Create(),
+                GetCommand.Create(),
+                EditCommand.Create(),
+                DelCommand.Create(),
+                ListCommand.Create(),
+                WatchCommand.Create(),
+                TxnCommand.Create()
+            },
+            {
+                "History and undo",
+                LogCommand.Create(),
+                LogCommand.CreateHistory(),
+                DiffCommand.Create(),
+                RevertCommand.CreateUndo(),
+                RevertCommand.Create(),
+                CompactCommand.Create()
+            },
+            {
+                "Leases and locks",
+                LeaseCommand.Create(),
+                LockCommand.Create(),
+                LocksCommand.Create(),
+                LockCommand.CreateElect()
+            },
+            {
+                "Cluster",
+                StatusCommand.Create(),
+                TopCommand.Create(),
+                DoctorCommand.Create(),
+                MemberCommand.Create(),
+                MemberCommand.CreateTransfer(),
+                SettingsCommand.Create(),
+                QuotaCommand.Create(),
+                UpgradeCommand.Create(),
+                DebugCommand.Create()
+            },
+            {
+                "Backup and migration",
+                SnapshotCommand.Create(),
+                BackupCommand.Create(),
+                ExportCommand.Create(),
+                ImportCommand.Create()
+            },
+            {
+                "Security",
+                AuthCommand.CreateLogin(),
+                AuthCommand.CreateLogout(),
+                AuthCommand.Create(),
+                UserCommand.Create(),
+                RoleCommand.Create(),
+                TokenCommand.Create(),
+                IssuerCommand.Create(),
+                TlsCommand.Create()
+            },
+            {
+                "Tests and tools",
+                ClusterCommand.Create(RunAsync),
+                ChaosCommand.Create(),
+                BenchCommand.Create(),
+                CheckCommand.Create(),
+                ContextCommand.Create(),
+                CompletionCommand.Create(),
+                CommandHelp.CreateOptions()
+            },
+        };
 
     /// <summary>Runs a command line and returns the exit code (see <see cref="ExitCode"/>).</summary>
     public static async Task<int> RunAsync(string[] args, CommandIo io, CancellationToken cancellationToken = default)
@@ -84,18 +130,23 @@ internal static class CommandRunner
             return ExitCode.Ok;
         }
 
-        ParseResult parsed = root.Parse(args is ["help", .. var topic] ? [.. topic, "--help"] : args, new ParserConfiguration
-        {
-            EnablePosixBundling = false,
+        ParseResult parsed = root.Parse(
+            args is ["help", .. var topic] ? [.. topic, "--help"] : args,
+            new ParserConfiguration
+            {
+                EnablePosixBundling = false,
 
-            // Disable response files, so that a value that begins with '@' is not read as a file name.
-            ResponseFileTokenReplacer = null,
-        });
+                // Disable response files, so that a value that begins with '@' is not read as a file name.
+                ResponseFileTokenReplacer = null,
+            }
+        );
 
         if ((LockCommand.FindAmbiguity(parsed) ?? ParseErrors.Of(parsed)) is { } problem)
         {
             io.Note(problem);
-            io.Say($"Try: {(ParseErrors.IsBeforeCommand(parsed) ? "kvctl" : parsed.CommandResult.Command.FullName())} --help");
+            io.Say(
+                $"Try: {(ParseErrors.IsBeforeCommand(parsed) ? "kvctl" : parsed.CommandResult.Command.FullName())} --help"
+            );
             return ExitCode.Usage;
         }
 
@@ -113,8 +164,9 @@ internal static class CommandRunner
                 Output = output,
                 Error = io.Error,
                 EnableDefaultExceptionHandler = false,
-                ProcessTerminationTimeout = handlesSignals ? null : TerminationTimeout
+                ProcessTerminationTimeout = handlesSignals ? null : TerminationTimeout,
             },
-            cancellationToken);
+            cancellationToken
+        );
     }
 }

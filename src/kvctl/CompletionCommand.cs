@@ -4,8 +4,10 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl;
 
-/// <summary><c>completion SHELL</c>: prints a shell completion script. To get suggestions, the script runs <c>kvctl</c> with the <see cref="Directive"/>
-/// constant as the first argument, and the text typed so far as the second.</summary>
+/// <summary>
+/// <c>completion SHELL</c>: prints a shell completion script. To get suggestions, the script runs <c>kvctl</c> with the
+/// <see cref="Directive"/> constant as the first argument, and the text typed so far as the second.
+/// </summary>
 internal static class CompletionCommand
 {
     /// <summary>The first argument of a completion request.</summary>
@@ -36,13 +38,18 @@ internal static class CompletionCommand
     {
         var shell = new TextArgument("SHELL", "bash, zsh or fish.");
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
-        var command = new Command(
-            "completion",
-            "Prints a shell script that makes Tab complete kvctl's commands.")
-        { shell };
+        var command = new Command("completion", "Prints a shell script that makes Tab complete kvctl's commands.")
+        {
+            shell,
+        };
         command.SetAction(isWrite: false, (session, _) =>
         {
-            string script = shell.GetValue(session) switch { "bash" => Bash, "zsh" => Zsh, _ => Fish };
+            string script = shell.GetValue(session) switch
+            {
+                "bash" => Bash,
+                "zsh" => Zsh,
+                _ => Fish,
+            };
             session.Io.Write(script + "\n");
             return Task.FromResult(ExitCode.Ok);
         });

@@ -5,8 +5,10 @@ namespace RaftStore.Kvctl;
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
 internal static class ParseErrors
 {
-    /// <summary>Maps commands and options of other tools to kvctl's names. In a two-word key such as "user passwd", the first word is the parent command, and
-    /// the synonym applies only under that command.</summary>
+    /// <summary>
+    /// Maps commands and options of other tools to kvctl's names. In a two-word key such as "user passwd", the first
+    /// word is the parent command, and the synonym applies only under that command.
+    /// </summary>
     private static readonly Dictionary<string, string> Synonyms = new()
     {
         ["endpoint"] = "status",
@@ -41,8 +43,10 @@ internal static class ParseErrors
         ["role revoke-permission"] = "set",
     };
 
-    /// <summary>Hints for users who pass <c>get</c> a range option from another tool, such as <c>--prefix</c>. The <c>kvctl get</c> command reads only one
-    /// key.</summary>
+    /// <summary>
+    /// Hints for users who pass <c>get</c> a range option from another tool, such as <c>--prefix</c>. The
+    /// <c>kvctl get</c> command reads only one key.
+    /// </summary>
     private static readonly Dictionary<string, string> RangeHints = new()
     {
         ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",
@@ -62,10 +66,15 @@ internal static class ParseErrors
 
         if (MistypedOption(parsed) is { } option)
         {
-            return command.Name == "get" && RangeHints.TryGetValue(option, out string? list) ? $"get reads one key; {list}"
-                : OptionsOf(command).Contains(option) ? $"the option before {option} needs a value{PrefixBefore(parsed, option)}"
-                : $"unknown option '{option}'" + (Suggest(option, OptionsOf(command), command.Name)
-                    ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null));
+            return command.Name == "get" && RangeHints.TryGetValue(option, out string? list)
+                    ? $"get reads one key; {list}"
+                : OptionsOf(command).Contains(option)
+                    ? $"the option before {option} needs a value{PrefixBefore(parsed, option)}"
+                : $"unknown option '{option}'"
+                    + (
+                        Suggest(option, OptionsOf(command), command.Name)
+                        ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null)
+                    );
         }
 
         // With --help, the parser reports no errors, but still lists unknown commands as unmatched tokens.
@@ -83,19 +92,25 @@ internal static class ParseErrors
 
         ParseError error = parsed.Errors[0];
         return error.SymbolResult is null or CommandResult && command.Subcommands.Count > 0
-            ? command is RootCommand ? "a command is missing, such as get or put"
+            ? command is RootCommand
+                ? "a command is missing, such as get or put"
                 : $"a command is missing: {string.Join(", ", command.Subcommands.Select(known => known.Name))}"
             : Describe(error);
     }
 
     /// <summary>True if an unknown word precedes a known command, as in <c>endpoint status</c>.</summary>
-    public static bool IsBeforeCommand(ParseResult parsed) => parsed.UnmatchedTokens is [var word, ..]
-        && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
+    public static bool IsBeforeCommand(ParseResult parsed) =>
+        parsed.UnmatchedTokens is [var word, ..]
+        && parsed
+            .Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken)
+            .Any(token => token.Value == word);
 
     /// <summary>Translates the option with which Consul's and ZooKeeper's tools select a whole prefix.</summary>
     private static string? RecursionHint(ParseResult parsed)
     {
-        string? option = parsed.Tokens.Select(token => token.Value).TakeWhile(word => word != "--")
+        string? option = parsed
+            .Tokens.Select(token => token.Value)
+            .TakeWhile(word => word != "--")
             .FirstOrDefault(word => word is "-recurse" or "--recurse" or "--recursive" or "-r" or "-R");
         string? meant = parsed.CommandResult.Command.Name switch
         {
@@ -109,36 +124,49 @@ internal static class ParseErrors
             return null;
         }
 
-        IEnumerable<string> arguments = parsed.CommandResult.Tokens.Select(token => token.Value).Concat(parsed.UnmatchedTokens);
+        IEnumerable<string> arguments = parsed
+            .CommandResult.Tokens.Select(token => token.Value)
+            .Concat(parsed.UnmatchedTokens);
         string prefix = arguments.FirstOrDefault(word => word != option, "PREFIX");
         return $"unknown option '{option}'; for all keys with a prefix, use kvctl {meant} {Terminal.TextFormat.ShellWord(prefix)}";
     }
 
-    /// <summary>Finds a short option that kvctl lacks but another store's command-line tool has. The parser may have mistaken the unknown option for a
-    /// key.</summary>
+    /// <summary>
+    /// Finds a short option that kvctl lacks but another store's command-line tool has. The parser may have mistaken
+    /// the unknown option for a key.
+    /// </summary>
     private static string? ForeignOption(ParseResult parsed) =>
-        parsed.Tokens.FirstOrDefault(token => token.Value is ['-', not '-', ..] && Synonyms.ContainsKey(token.Value))?.Value;
+        parsed
+            .Tokens.FirstOrDefault(token => token.Value is ['-', not '-', ..] && Synonyms.ContainsKey(token.Value))
+            ?.Value;
 
     private static string Unexpected(string word, Command command) =>
-        word.StartsWith('-') ? $"unknown option '{word}'" + Suggest(word, OptionsOf(command))
-        : $"unexpected argument '{word}'" + (command.Parents.First() is RootCommand ? command.Name : "") switch
-        {
-            "put" => "; a value with spaces needs quotes",
-            "get" => $"; {RangeHints["--from-key"]}",
-            "list" => "; to list a range, use --start a --end z",
-            "watch" => "; to watch several keys, use --prefix",
-            _ => "",
-        };
+        word.StartsWith('-')
+            ? $"unknown option '{word}'" + Suggest(word, OptionsOf(command))
+            : $"unexpected argument '{word}'"
+                + (command.Parents.First() is RootCommand ? command.Name : "") switch
+                {
+                    "put" => "; a value with spaces needs quotes",
+                    "get" => $"; {RangeHints["--from-key"]}",
+                    "list" => "; to list a range, use --start a --end z",
+                    "watch" => "; to watch several keys, use --prefix",
+                    _ => "",
+                };
 
-    private static string UnknownCommand(string word, Command parent) => (parent.Name, word) switch
-    {
-        ("settings", _) when word.Contains('=') => $"to change a setting, use kvctl settings set {word}",
-        ("settings", _) => $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one",
-        ("chaos", "kill" or "pause") => $"to {word} a node, use scripts/cluster.sh {word} NODE",
-        (_, "mirror" or "make-mirror") => "for a standby, see docs/standby.md. For a live copy of keys, use etcdctl make-mirror",
-        (_, "defrag" or "defragment") => "no defrag is needed: the nodes give back free memory and disk space by themselves",
-        _ => $"unknown command '{word}'" + Suggest(word, parent.Subcommands.Select(known => known.Name), parent.Name),
-    };
+    private static string UnknownCommand(string word, Command parent) =>
+        (parent.Name, word) switch
+        {
+            ("settings", _) when word.Contains('=') => $"to change a setting, use kvctl settings set {word}",
+            ("settings", _) =>
+                $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one",
+            ("chaos", "kill" or "pause") => $"to {word} a node, use scripts/cluster.sh {word} NODE",
+            (_, "mirror" or "make-mirror") =>
+                "for a standby, see docs/standby.md. For a live copy of keys, use etcdctl make-mirror",
+            (_, "defrag" or "defragment") =>
+                "no defrag is needed: the nodes give back free memory and disk space by themselves",
+            _ => $"unknown command '{word}'"
+                + Suggest(word, parent.Subcommands.Select(known => known.Name), parent.Name),
+        };
 
     private static string Describe(ParseError error)
     {
@@ -149,37 +177,67 @@ internal static class ParseErrors
             ArgumentResult argument => (argument.Argument.Name, argument.Argument.ValueType),
             _ => ("", typeof(void)),
         };
-        bool isNumber = (Nullable.GetUnderlyingType(type) ?? type) is var plain && (plain == typeof(int) || plain == typeof(long));
+        bool isNumber =
+            (Nullable.GetUnderlyingType(type) ?? type) is var plain && (plain == typeof(int) || plain == typeof(long));
         return error.SymbolResult?.Tokens switch
         {
             _ when name.Length == 0 => error.Message,
-            [] when error.SymbolResult is OptionResult { IdentifierToken: not null } => $"{name} needs a value{PrefixAfter(error.SymbolResult)}",
+            [] when error.SymbolResult is OptionResult { IdentifierToken: not null } =>
+                $"{name} needs a value{PrefixAfter(error.SymbolResult)}",
             [] => $"{name} is missing",
             [var token] when isNumber => $"{name} '{token.Value}' is not a whole number, or too large",
             [_, _, ..] when name.StartsWith('-') => $"{name} is given twice",
-            [_] when error.SymbolResult is ArgumentResult { Argument.Arity.MinimumNumberOfValues: > 1 and var min } => $"give at least {min} {name}s",
+            [_] when error.SymbolResult is ArgumentResult { Argument.Arity.MinimumNumberOfValues: > 1 and var min } =>
+                $"give at least {min} {name}s",
             _ => error.Message,
         };
     }
 
     /// <summary>The long name that the user typed, which may be an alias.</summary>
-    private static string NameOf(OptionResult option) => option.IdentifierToken?.Value is ['-', '-', ..] typed ? typed : option.Option.Name;
+    private static string NameOf(OptionResult option) =>
+        option.IdentifierToken?.Value is ['-', '-', ..] typed ? typed : option.Option.Name;
 
     /// <summary>Suggests the kvctl form of an etcdctl-style command such as <c>del a --prefix</c>.</summary>
     private static string PrefixAfter(SymbolResult option) =>
-        option is OptionResult { Option.Name: "--prefix", Parent: CommandResult { Tokens: [var key, ..], Command.Name: var command } }
-            ? $": use kvctl {command} --prefix {key.Value}" : "";
+        option
+            is OptionResult
+            {
+                Option.Name: "--prefix",
+                Parent: CommandResult { Tokens: [var key, ..], Command.Name: var command }
+            }
+            ? $": use kvctl {command} --prefix {key.Value}"
+            : "";
 
-    /// <summary>The same for <c>del a --prefix --dry-run</c>, where the parser takes the second option for the prefix.</summary>
+    /// <summary>
+    /// The same for <c>del a --prefix --dry-run</c>, where the parser takes the second option for the prefix.
+    /// </summary>
     private static string PrefixBefore(ParseResult parsed, string option) =>
-        parsed.CommandResult.Children.Where(child => child.Tokens is [var value] && value.Value == option).Select(PrefixAfter).FirstOrDefault()
-            is { Length: > 0 } hint ? $"{hint} {option}" : "";
+        parsed
+            .CommandResult.Children.Where(child => child.Tokens is [var value] && value.Value == option)
+            .Select(PrefixAfter)
+            .FirstOrDefault()
+            is { Length: > 0 } hint
+            ? $"{hint} {option}"
+            : "";
 
-    /// <summary>Finds a mistyped option such as <c>--prve</c>, which the parser would accept as a value. Arguments after <c>--</c> are not checked.</summary>
-    private static string? MistypedOption(ParseResult parsed) => parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
-        .FirstOrDefault(token => token.Type == TokenType.Argument && (token.Value.StartsWith("--")
-            || (parsed.CommandResult.Command.Name is "txn" or "list" && token.Value is ['-', (>= 'a' and <= 'z') or (>= 'A' and <= 'Z'), ..])))?.Value
-        .Split('=')[0];
+    /// <summary>
+    /// Finds a mistyped option such as <c>--prve</c>, which the parser would accept as a value. Arguments after
+    /// <c>--</c> are not checked.
+    /// </summary>
+    private static string? MistypedOption(ParseResult parsed) =>
+        parsed
+            .Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
+            .FirstOrDefault(token =>
+                token.Type == TokenType.Argument
+                && (
+                    token.Value.StartsWith("--")
+                    || (
+                        parsed.CommandResult.Command.Name is "txn" or "list"
+                        && token.Value is ['-', (>= 'a' and <= 'z') or (>= 'A' and <= 'Z'), ..]
+                    )
+                )
+            )
+            ?.Value.Split('=')[0];
 
     private static IEnumerable<string> OptionsOf(Command command) =>
         command.Options.Select(option => option.Name).Concat(command.Parents.OfType<Command>().SelectMany(OptionsOf));
@@ -188,7 +246,9 @@ internal static class ParseErrors
     {
         string? synonym = Synonyms.GetValueOrDefault($"{parent} {word}") ?? Synonyms.GetValueOrDefault(word);
         string meant = synonym ?? known.MinBy(candidate => Distance(word, candidate)) ?? "";
-        return synonym is not null || Distance(word, meant) <= Math.Max(1, word.Length / 3) ? $"; did you mean {meant}?" : null;
+        return synonym is not null || Distance(word, meant) <= Math.Max(1, word.Length / 3)
+            ? $"; did you mean {meant}?"
+            : null;
     }
 
     /// <summary>The edit distance between two strings. Swapping two adjacent characters counts as one edit.</summary>
@@ -199,9 +259,13 @@ internal static class ParseErrors
         {
             for (int j = 0; j <= other.Length; j++)
             {
-                distance[i, j] = i == 0 || j == 0 ? i + j : Math.Min(
-                    Math.Min(distance[i - 1, j], distance[i, j - 1]) + 1,
-                    distance[i - 1, j - 1] + (one[i - 1] == other[j - 1] ? 0 : 1));
+                distance[i, j] =
+                    i == 0 || j == 0
+                        ? i + j
+                        : Math.Min(
+                            Math.Min(distance[i - 1, j], distance[i, j - 1]) + 1,
+                            distance[i - 1, j - 1] + (one[i - 1] == other[j - 1] ? 0 : 1)
+                        );
                 if (i > 1 && j > 1 && one[i - 1] == other[j - 2] && one[i - 2] == other[j - 1])
                 {
                     distance[i, j] = Math.Min(distance[i, j], distance[i - 2, j - 2] + 1);

@@ -3,21 +3,33 @@ using RaftStore.Node;
 
 namespace RaftStore.Daemon;
 
-/// <summary>Tunes a process that runs only one node. This class forces a garbage collection before a snapshot is loaded, and chooses the threads' scheduling
-/// policy on Linux.</summary>
-/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running thread. If all cores are busy, requests accumulate while the woken thread waits
-/// for a core, and the thread then handles them as a batch. Batching requests saves up to half of the CPU time. With a single client, the default scheduling
-/// policy gives lower latency. See ADR 18.</remarks>
+/// <summary>
+/// Tunes a process that runs only one node. This class forces a garbage collection before a snapshot is loaded, and
+/// chooses the threads' scheduling policy on Linux.
+/// </summary>
+/// <remarks>
+/// Under SCHED_BATCH a thread that wakes up does not preempt a running thread. If all cores are busy, requests
+/// accumulate while the woken thread waits for a core, and the thread then handles them as a batch. Batching requests
+/// saves up to half of the CPU time. With a single client, the default scheduling policy gives lower latency. See ADR
+/// 18.
+/// </remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
-    /// <summary>Batching saves CPU time from four active clients on. The threshold is lower, because a moving average only approaches a steady value.</summary>
+    /// <summary>
+    /// Batching saves CPU time from four active clients on. The threshold is lower, because a moving average only
+    /// approaches a steady value.
+    /// </summary>
     private const double Many = 3.5;
 
-    /// <summary>The default policy returns below this average. The gap to <see cref="Many"/> prevents flapping. A lone client counts as two while any watch
-    /// is open, because the watches share one waiting request.</summary>
+    /// <summary>
+    /// The default policy returns below this average. The gap to <see cref="Many"/> prevents flapping. A lone client
+    /// counts as two while any watch is open, because the watches share one waiting request.
+    /// </summary>
     private const double Few = 2.5;
 
-    /// <summary>The most that one sample counts, so that a single burst neither switches the policy nor holds it for long.</summary>
+    /// <summary>
+    /// The most that one sample counts, so that a single burst neither switches the policy nor holds it for long.
+    /// </summary>
     private const int MaxSample = 8;
 
     private const int OtherPolicy = 0;
@@ -26,7 +38,8 @@ internal sealed partial class ProcessTuning : IProcessTuning
     private const string OwnThreads = "/proc/self/task";
 
     // Do not override a scheduling policy that the operator has set.
-    private readonly bool _mayChoose = OperatingSystem.IsLinux() && Directory.Exists(OwnThreads) && GetPolicy(0) == OtherPolicy;
+    private readonly bool _mayChoose =
+        OperatingSystem.IsLinux() && Directory.Exists(OwnThreads) && GetPolicy(0) == OtherPolicy;
 
     private double _clients;
 
@@ -34,7 +47,8 @@ internal sealed partial class ProcessTuning : IProcessTuning
     public bool IsBatch { get; private set; }
 
     // Free the old copy of the store now, because there may not be enough memory for both the old and the new copy.
-    public void CollectGarbage() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+    public void CollectGarbage() =>
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
 
     public void OnLoadSampled(int activeClients)
     {

@@ -14,8 +14,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>The <c>raftstore</c> program. The program runs one <see cref="RaftStoreServer"/> and handles the process-level concerns: flags, signals, tuning and
-/// exit codes.</summary>
+/// <summary>
+/// The <c>raftstore</c> program. The program runs one <see cref="RaftStoreServer"/> and handles the process-level
+/// concerns: flags, signals, tuning and exit codes.
+/// </summary>
 internal static partial class Program
 {
     /// <summary>How long a dying process waits for its last line to be written.</summary>
@@ -36,16 +38,18 @@ internal static partial class Program
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
     private static async Task<int> Main(string[] args)
     {
-        // The runtime's own report of an unhandled exception needs memory, and a process that had none left has hung in it. The first handler is called
-        // without any allocation, but not for every thread.
+        // The runtime's own report of an unhandled exception needs memory, and a process that had none left has hung in
+        // it. The first handler is called without any allocation, but not for every thread.
         ExceptionHandling.SetUnhandledExceptionHandler(ContainUnhandled);
-        AppDomain.CurrentDomain.UnhandledException += (_, unhandled) => ExitNow((Exception)unhandled.ExceptionObject, isUnhandled: true);
+        AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
+            ExitNow((Exception)unhandled.ExceptionObject, isUnhandled: true);
         AppDomain.CurrentDomain.FirstChanceException += ExitIfOutOfMemory;
 
         // A SIGHUP (reload) during startup must not end the process.
         using var ignoreHangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
 
-        // Complete socket operations inline, because waking another thread costs more. The runtime reads this variable when it creates the first socket.
+        // Complete socket operations inline, because waking another thread costs more. The runtime reads this variable
+        // when it creates the first socket.
         Environment.SetEnvironmentVariable("DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS", "1");
 
         string configurationFile = Path.Combine(AppContext.BaseDirectory, "appsettings.json");
@@ -55,7 +59,10 @@ internal static partial class Program
             {
                 RecoverCommand.Run(rest, Console.Out);
             }
-            else if (SettingSources.Load(args, Environment.GetEnvironmentVariables(), configurationFile, Console.Out) is { } settings)
+            else if (
+                SettingSources.Load(args, Environment.GetEnvironmentVariables(), configurationFile, Console.Out) is
+                { } settings
+            )
             {
                 _logsJson = settings.LogsJson;
                 if (settings.Tls is not null)
@@ -88,8 +95,10 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Runs the server until SIGTERM or SIGINT stops it. A second SIGTERM or SIGINT ends the process at once. SIGHUP reloads the
-    /// certificates.</summary>
+    /// <summary>
+    /// Runs the server until SIGTERM or SIGINT stops it. A second SIGTERM or SIGINT ends the process at once. SIGHUP
+    /// reloads the certificates.
+    /// </summary>
     private static async Task RunAsync(ServerSettings settings, ILoggerFactory loggers)
     {
         ILogger log = loggers.CreateLogger("RaftStore.Host");
@@ -101,17 +110,25 @@ internal static partial class Program
         {
             await WaitForStartConditionsAsync(settings, log, stop.Token);
             ProcessTuning tuning = new();
-            for (bool starts = true; starts && !stop.IsCancellationRequested;)
+            for (bool starts = true; starts && !stop.IsCancellationRequested; )
             {
                 RaftStoreServer server = await RaftStoreServer.StartAsync(
-                    settings, loggers, FileSystems.Default, tuning, exception => ExitNow(exception), stop.Token);
+                    settings,
+                    loggers,
+                    FileSystems.Default,
+                    tuning,
+                    exception => ExitNow(exception),
+                    stop.Token
+                );
                 _supervisor = server.Supervisor;
                 using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ =>
                 {
                     ConsoleLog.Reloading(log);
                     server.ReloadCertificates();
                 });
-                server.Stopping.Register(() => Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log));
+                server.Stopping.Register(() =>
+                    Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log)
+                );
                 server.Supervisor.Start(Job.ReadyNotification, () => NotifyWhenReadyAsync(server, log));
                 await using CancellationTokenRegistration stopping = stop.Token.Register(server.BeginShutdown);
                 await server.Completion;
@@ -152,8 +169,10 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Tells systemd when the node is ready, and until then why it is not. So <c>systemctl restart</c> returns only once the node has rejoined, and a
-    /// rolling restart stops at the first node that cannot.</summary>
+    /// <summary>
+    /// Tells systemd when the node is ready, and until then why it is not. So <c>systemctl restart</c> returns only
+    /// once the node has rejoined, and a rolling restart stops at the first node that cannot.
+    /// </summary>
     private static async Task NotifyWhenReadyAsync(RaftStoreServer server, ILogger log)
     {
         HealthService health = server.Services.GetRequiredService<HealthService>();
@@ -178,8 +197,10 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Notifies systemd as described in sd_notify(3). Microsoft's systemd package is not used, because it works only if the parent process is named
-    /// systemd.</summary>
+    /// <summary>
+    /// Notifies systemd as described in sd_notify(3). Microsoft's systemd package is not used, because it works only if
+    /// the parent process is named systemd.
+    /// </summary>
     private static void Notify(string state, ILogger log)
     {
         if (NotifySocket is not { Length: > 0 } path)
@@ -189,8 +210,14 @@ internal static partial class Program
 
         try
         {
-            using Socket socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified) { Blocking = false };
-            socket.SendTo(Encoding.UTF8.GetBytes(state), new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path));
+            using Socket socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified)
+            {
+                Blocking = false,
+            };
+            socket.SendTo(
+                Encoding.UTF8.GetBytes(state),
+                new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path)
+            );
         }
         catch (Exception e) when (e is SocketException or ArgumentException)
         {
@@ -198,8 +225,10 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Ends the process as soon as memory runs out, before any handler sees the exception. Kestrel, gRPC and every task catch all exceptions, and a
-    /// node that goes on without one of their loops looks alive but does not respond.</summary>
+    /// <summary>
+    /// Ends the process as soon as memory runs out, before any handler sees the exception. Kestrel, gRPC and every task
+    /// catch all exceptions, and a node that goes on without one of their loops looks alive but does not respond.
+    /// </summary>
     private static void ExitIfOutOfMemory(object? sender, FirstChanceExceptionEventArgs thrown)
     {
         // Exiting may run out of memory too, which calls this method again.
@@ -214,7 +243,10 @@ internal static partial class Program
         }
     }
 
-    /// <summary>The runtime also throws <see cref="OutOfMemoryException"/> at a limit on threads. The thread pool and the peer listener survive that.</summary>
+    /// <summary>
+    /// The runtime also throws <see cref="OutOfMemoryException"/> at a limit on threads. The thread pool and the peer
+    /// listener survive that.
+    /// </summary>
     private static bool IsStartingThread()
     {
         try
@@ -227,12 +259,18 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Our own callbacks are supervised, so this exception comes from a library's. The thread pool goes on with its next work item. Any other thread
-    /// would be gone for good, and nobody would start it again.</summary>
+    /// <summary>
+    /// Our own callbacks are supervised, so this exception comes from a library's. The thread pool goes on with its
+    /// next work item. Any other thread would be gone for good, and nobody would start it again.
+    /// </summary>
     /// <returns>True if the process goes on.</returns>
     private static bool ContainUnhandled(Exception exception)
     {
-        if (_supervisor is { } supervisor && exception is not OutOfMemoryException && Thread.CurrentThread.IsThreadPoolThread)
+        if (
+            _supervisor is { } supervisor
+            && exception is not OutOfMemoryException
+            && Thread.CurrentThread.IsThreadPoolThread
+        )
         {
             supervisor.Report(Job.Callback, exception);
             return true;
@@ -242,8 +280,10 @@ internal static partial class Program
         return false;
     }
 
-    /// <summary>Ends the process without any cleanup: a node in an unknown state must not do anything more. The process ends even if there is no memory left to
-    /// say why.</summary>
+    /// <summary>
+    /// Ends the process without any cleanup: a node in an unknown state must not do anything more. The process ends
+    /// even if there is no memory left to say why.
+    /// </summary>
     /// <param name="exception">The fatal error; null for a second signal.</param>
     /// <param name="isUnhandled">True if nothing has caught the error, so it counts as a bug whatever its type.</param>
     private static void ExitNow(Exception? exception, bool isUnhandled = false)
@@ -252,7 +292,11 @@ internal static partial class Program
         try
         {
             NodeFailure failure = exception is null
-                ? new NodeFailure(SecondSignalExitCode, "A second signal ended the node at once. No acknowledged write is lost.") : NodeFailure.From(exception);
+                ? new NodeFailure(
+                    SecondSignalExitCode,
+                    "A second signal ended the node at once. No acknowledged write is lost."
+                )
+                : NodeFailure.From(exception);
             exitCode = isUnhandled ? exitCode : failure.ExitCode;
 
             // Printing blocks forever if nobody reads the output.
@@ -288,7 +332,9 @@ internal static partial class Program
         Console.Error.WriteLine(_logsJson ? ConsoleLog.FatalAsJson(exception.ToString()) : exception.ToString());
 
     private static void PrintLastLine(string line) =>
-        Console.Error.WriteLine(_logsJson ? ConsoleLog.FatalAsJson(line) : "raftstore: " + line.ReplaceLineEndings(" "));
+        Console.Error.WriteLine(
+            _logsJson ? ConsoleLog.FatalAsJson(line) : "raftstore: " + line.ReplaceLineEndings(" ")
+        );
 
     [LibraryImport("libc", EntryPoint = "_exit")]
     private static partial void Exit(int exitCode);

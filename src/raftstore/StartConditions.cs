@@ -8,17 +8,26 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>Finds what a node needs and may get later without anybody's help: an address from a VPN, a certificate or a key from an agent, or a volume. After
-/// a power cut they can be late on all machines, so the program waits for them, and does not exit.</summary>
+/// <summary>
+/// Finds what a node needs and may get later without anybody's help: an address from a VPN, a certificate or a key from
+/// an agent, or a volume. After a power cut they can be late on all machines, so the program waits for them, and does
+/// not exit.
+/// </summary>
 internal static class StartConditions
 {
     /// <summary>Describes the first thing that is still missing.</summary>
     /// <param name="fstab">The table of the file systems that should be mounted, as in fstab(5).</param>
-    /// <returns>A clause such as "the address 10.0.0.1 (--listen), which this machine does not have"; null if the node can start.</returns>
+    /// <returns>
+    /// A clause such as "the address 10.0.0.1 (--listen), which this machine does not have"; null if the node can
+    /// start.
+    /// </returns>
     public static string? FindMissing(ServerSettings settings, string fstab = "/etc/fstab") =>
         FindMissingVolume(settings.DataPath, fstab) ?? FindMissingFile(settings) ?? FindMissingAddress(settings);
 
-    /// <summary>Without its volume, a node would take the empty mount point for a new directory, and might bootstrap a second cluster there.</summary>
+    /// <summary>
+    /// Without its volume, a node would take the empty mount point for a new directory, and might bootstrap a second
+    /// cluster there.
+    /// </summary>
     private static string? FindMissingVolume(string dataPath, string fstab)
     {
         if (!OperatingSystem.IsLinux() || File.Exists(Path.Combine(dataPath, DataDirectory.IdentityName)))
@@ -28,7 +37,12 @@ internal static class StartConditions
 
         for (DirectoryInfo? directory = new(dataPath); directory?.Parent is not null; directory = directory.Parent)
         {
-            if (directory.LinkTarget is not null && !Directory.Exists(directory.FullName) && Resolve(directory.FullName) is var target && !Path.Exists(target))
+            if (
+                directory.LinkTarget is not null
+                && !Directory.Exists(directory.FullName)
+                && Resolve(directory.FullName) is var target
+                && !Path.Exists(target)
+            )
             {
                 return $"{target} (--data), which the link {directory.FullName} points to";
             }
@@ -77,12 +91,16 @@ internal static class StartConditions
             return [];
         }
 
-        return lines.Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
+        return lines
+            .Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
             .Where(fields => fields is [[not '#', ..], ['/', ..], ..])
             .Select(Volume.Parse);
     }
 
-    /// <summary>An agent writes a certificate, its key and their owner one after the other. So files are missing until the node can use them.</summary>
+    /// <summary>
+    /// An agent writes a certificate, its key and their owner one after the other. So files are missing until the node
+    /// can use them.
+    /// </summary>
     private static string? FindMissingFile(ServerSettings settings)
     {
         foreach (TlsPaths paths in new[] { settings.Tls, settings.PeerTls }.OfType<TlsPaths>())
@@ -93,7 +111,8 @@ internal static class StartConditions
             }
         }
 
-        return FindMissingKeys("data-key-file", settings.DataKeyFile) ?? FindMissingKeys("backup-key-file", settings.BackupKeyFile);
+        return FindMissingKeys("data-key-file", settings.DataKeyFile)
+            ?? FindMissingKeys("backup-key-file", settings.BackupKeyFile);
     }
 
     private static string? FindMissingKeys(string flag, string? path)
@@ -123,7 +142,11 @@ internal static class StartConditions
         ];
         foreach ((string flag, string url) in addresses)
         {
-            if (ClientUrl.TryParse(url, out ClientUrl parsed) && parsed.Endpoint.Address is { } address && IsUnassigned(address))
+            if (
+                ClientUrl.TryParse(url, out ClientUrl parsed)
+                && parsed.Endpoint.Address is { } address
+                && IsUnassigned(address)
+            )
             {
                 return $"the address {address} (--{flag}), which this machine does not have";
             }
@@ -132,7 +155,9 @@ internal static class StartConditions
         return null;
     }
 
-    /// <summary>Binds a free port, because the list of interfaces also has IPv6 addresses that cannot be used yet.</summary>
+    /// <summary>
+    /// Binds a free port, because the list of interfaces also has IPv6 addresses that cannot be used yet.
+    /// </summary>
     private static bool IsUnassigned(IPAddress address)
     {
         try
@@ -151,7 +176,9 @@ internal static class StartConditions
     /// <param name="BoundDirectory">The source of a bind mount; null for any other.</param>
     private sealed record Volume(string MountPoint, string? BoundDirectory)
     {
-        /// <summary>The list of mounts would not do: systemd's <c>ReadWritePaths</c> mounts an empty mount point on itself.</summary>
+        /// <summary>
+        /// The list of mounts would not do: systemd's <c>ReadWritePaths</c> mounts an empty mount point on itself.
+        /// </summary>
         public bool IsMounted
         {
             get
@@ -161,7 +188,9 @@ internal static class StartConditions
                     return false;
                 }
 
-                return BoundDirectory is null ? found.Device != Inode.At($"{MountPoint}/..")?.Id.Device : found == Inode.At(BoundDirectory)?.Id;
+                return BoundDirectory is null
+                    ? found.Device != Inode.At($"{MountPoint}/..")?.Id.Device
+                    : found == Inode.At(BoundDirectory)?.Id;
             }
         }
 
@@ -169,7 +198,10 @@ internal static class StartConditions
         {
             string[] options = fields.Length > 3 ? fields[3].Split(',') : [];
             bool isBind = options.Contains("bind") || options.Contains("rbind");
-            return new Volume(Path.TrimEndingDirectorySeparator(Unescape(fields[1])), isBind ? Unescape(fields[0]) : null);
+            return new Volume(
+                Path.TrimEndingDirectorySeparator(Unescape(fields[1])),
+                isBind ? Unescape(fields[0]) : null
+            );
         }
 
         private static string Unescape(string field) => field.Replace(@"\040", " ");

@@ -8,10 +8,15 @@ using RaftStore.House.Tests.Scanning;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>The layers of the compiled product. Constants leave no trace in an assembly, so these rules do not see their use.</summary>
+/// <summary>
+/// The layers of the compiled product. Constants leave no trace in an assembly, so these rules do not see their use.
+/// </summary>
 public sealed class ArchitectureTests
 {
-    /// <summary>Despite its namespace, the password hasher comes from Microsoft.Extensions.Identity.Core, which needs no ASP.NET Core.</summary>
+    /// <summary>
+    /// Despite its namespace, the password hasher comes from Microsoft.Extensions.Identity.Core, which needs no ASP.NET
+    /// Core.
+    /// </summary>
     private const string AspNetCore = @"Microsoft\.AspNetCore\.(?!Identity\.I?Password(Hasher|VerificationResult))";
 
     private const string NodeHost = @"RaftStore\.Cluster\.Hosting\.NodeHost\b";
@@ -20,10 +25,16 @@ public sealed class ArchitectureTests
     private static readonly string[] Programs = ["raftstore", "kvctl"];
 
     private static readonly Regex ProcessControl = new(
-        @"System\.Environment::(Exit|FailFast|set_ExitCode)\(|PosixSignalRegistration::Create|::add_(CancelKeyPress|ProcessExit)|::UseConsoleLifetime");
+        @"System\.Environment::(Exit|FailFast|set_ExitCode)\(|PosixSignalRegistration::Create|::add_(CancelKeyPress|ProcessExit)|::UseConsoleLifetime"
+    );
 
-    private static readonly Lazy<Architecture> Product = new(() => AssemblyLoader.Load(
-        SourceProject.All.Select(project => File.ReadAllBytes(Path.Combine(Repository.OutputOf(project.Name), project.AssemblyName + ".dll")))));
+    private static readonly Lazy<Architecture> Product = new(() =>
+        AssemblyLoader.Load(
+            SourceProject.All.Select(project =>
+                File.ReadAllBytes(Path.Combine(Repository.OutputOf(project.Name), project.AssemblyName + ".dll"))
+            )
+        )
+    );
 
     public static TheoryData<string> Projects => [.. SourceProject.All.Select(project => project.Name)];
 
@@ -33,14 +44,17 @@ public sealed class ArchitectureTests
     {
         SourceProject project = SourceProject.All.Single(project => project.Name == name);
 
-        Assert.Contains(TypesOf(project.AssemblyName), type => FolderOf(type, project.RootNamespace, depth: 1) is not null);
+        Assert.Contains(TypesOf(project.AssemblyName), type =>
+            FolderOf(type, project.RootNamespace, depth: 1) is not null
+        );
         Rule.AssertNone(Cycles(Product.Value, project.AssemblyName, project.RootNamespace));
     }
 
     [Theory]
     [InlineData("RaftStore.Cluster")]
     [InlineData("RaftStore.Services")]
-    public void LayerBelowTheServer_AspNetCore_IsNotUsed(string assembly) => Rule.AssertNone(Uses(TypesOf(assembly), AspNetCore));
+    public void LayerBelowTheServer_AspNetCore_IsNotUsed(string assembly) =>
+        Rule.AssertNone(Uses(TypesOf(assembly), AspNetCore));
 
     [Fact]
     public void Api_NodeHost_IsNotUsed()
@@ -56,7 +70,11 @@ public sealed class ArchitectureTests
     public void Libraries_ExitAndSignals_AreLeftToThePrograms()
     {
         Assert.NotEmpty(ExitsAndSignals(TypesOf("raftstore")));
-        Rule.AssertNone(ExitsAndSignals(SourceProject.All.Select(project => project.AssemblyName).Except(Programs).SelectMany(TypesOf)));
+        Rule.AssertNone(
+            ExitsAndSignals(
+                SourceProject.All.Select(project => project.AssemblyName).Except(Programs).SelectMany(TypesOf)
+            )
+        );
     }
 
     [Theory]
@@ -69,7 +87,9 @@ public sealed class ArchitectureTests
     [InlineData("Sample.A", "Sample.A", false)]
     public void Cycles_TwoTypesThatUseEachOther_AreFoundAcrossFolders(string first, string second, bool isCycle)
     {
-        Architecture sample = Compile($"namespace {first} {{ class X {{ {second}.Y y; }} }} namespace {second} {{ class Y {{ {first}.X x; }} }}");
+        Architecture sample = Compile(
+            $"namespace {first} {{ class X {{ {second}.Y y; }} }} namespace {second} {{ class Y {{ {first}.X x; }} }}"
+        );
 
         Assert.Equal(isCycle, Cycles(sample, "Sample", "Sample").Any());
     }
@@ -87,7 +107,8 @@ public sealed class ArchitectureTests
     {
         Architecture sample = Compile(
             $"namespace Microsoft.AspNetCore.Http {{ class Target {{ public static void Call() {{ }} }} }} "
-            + $"namespace Sample {{ using Microsoft.AspNetCore.Http; class User {{ {member} }} }}");
+                + $"namespace Sample {{ using Microsoft.AspNetCore.Http; class User {{ {member} }} }}"
+        );
 
         Assert.NotEmpty(Uses(sample.Types.Where(type => type.Namespace.FullName == "Sample"), AspNetCore));
     }
@@ -98,8 +119,11 @@ public sealed class ArchitectureTests
     [InlineData("void M() => Console.CancelKeyPress += (_, _) => { };", true)]
     [InlineData("[LibraryImport(\"libc\", EntryPoint = \"_exit\")] static void Stop(int code) { }", true)]
     [InlineData("int M() => Environment.ProcessId;", false)]
-    public void ExitsAndSignals_Sample_AreFound(string member, bool isFound)
-        => Assert.Equal(isFound, ExitsAndSignals(Compile($"namespace Sample {{ class User {{ {member} }} }}").Types).Any());
+    public void ExitsAndSignals_Sample_AreFound(string member, bool isFound) =>
+        Assert.Equal(
+            isFound,
+            ExitsAndSignals(Compile($"namespace Sample {{ class User {{ {member} }} }}").Types).Any()
+        );
 
     private static IType[] TypesOf(string assembly)
     {
@@ -108,51 +132,102 @@ public sealed class ArchitectureTests
         return types;
     }
 
-    /// <summary>The folder of a type, at most this many levels deep. The root of a project counts as a folder. Null for generated code.</summary>
+    /// <summary>
+    /// The folder of a type, at most this many levels deep. The root of a project counts as a folder. Null for
+    /// generated code.
+    /// </summary>
     private static string? FolderOf(IType type, string rootNamespace, int depth)
     {
-        Match match = Regex.Match(type.Namespace.FullName, $@"^{Regex.Escape(rootNamespace)}(\.\w+){{0,{depth}}}(?=\.|$)");
-        return match.Success ? match.Value : type.FullName.Split('+')[0] == "Program" ? rootNamespace : null;
+        Match match = Regex.Match(
+            type.Namespace.FullName,
+            $@"^{Regex.Escape(rootNamespace)}(\.\w+){{0,{depth}}}(?=\.|$)"
+        );
+        return match.Success ? match.Value
+            : type.FullName.Split('+')[0] == "Program" ? rootNamespace
+            : null;
     }
 
     /// <summary>Checks every depth: a cycle between two folders may run through different subfolders.</summary>
     private static IEnumerable<string> Cycles(Architecture architecture, string assembly, string rootNamespace) =>
         new[] { 1, 2, int.MaxValue }.SelectMany(depth => Cycles(architecture, assembly, rootNamespace, depth));
 
-    private static IEnumerable<string> Cycles(Architecture architecture, string assembly, string rootNamespace, int depth)
+    private static IEnumerable<string> Cycles(
+        Architecture architecture,
+        string assembly,
+        string rootNamespace,
+        int depth
+    )
     {
         SliceRuleCreator folders = new();
-        folders.SetSliceAssignment(new SliceAssignment(
-            type => type.Assembly.Name == assembly && FolderOf(type, rootNamespace, depth) is { } folder
-                ? SliceIdentifier.Of(folder) : SliceIdentifier.Ignore(),
-            $"of {assembly}"));
-        return new GivenSlices(folders).Should().BeFreeOfCycles().Evaluate(architecture).Where(result => !result.Passed).Select(result => result.Description);
+        folders.SetSliceAssignment(
+            new SliceAssignment(
+                type =>
+                    type.Assembly.Name == assembly && FolderOf(type, rootNamespace, depth) is { } folder
+                        ? SliceIdentifier.Of(folder)
+                        : SliceIdentifier.Ignore(),
+                $"of {assembly}"
+            )
+        );
+        return new GivenSlices(folders)
+            .Should()
+            .BeFreeOfCycles()
+            .Evaluate(architecture)
+            .Where(result => !result.Passed)
+            .Select(result => result.Description);
     }
 
     /// <summary>The dependencies on types whose full name begins with a match of <paramref name="pattern"/>.</summary>
-    private static IEnumerable<string> Uses(IEnumerable<IType> types, string pattern) => types.SelectMany(type => type.Dependencies)
-        .Where(dependency => Regex.IsMatch(dependency.Target.FullName, "^" + pattern))
-        .Select(dependency => $"{dependency.Origin.FullName} -> {dependency.Target.FullName}").Distinct();
+    private static IEnumerable<string> Uses(IEnumerable<IType> types, string pattern) =>
+        types
+            .SelectMany(type => type.Dependencies)
+            .Where(dependency => Regex.IsMatch(dependency.Target.FullName, "^" + pattern))
+            .Select(dependency => $"{dependency.Origin.FullName} -> {dependency.Target.FullName}")
+            .Distinct();
 
-    private static IEnumerable<string> ExitsAndSignals(IEnumerable<IType> types) => types.SelectMany(type => Enumerable.Concat(
-        from call in type.Dependencies.OfType<MethodCallDependency>()
-        where ProcessControl.IsMatch(call.TargetMember.FullName)
-        select $"{type.FullName} -> {call.TargetMember.FullName}",
-        from argument in type.Members.SelectMany(member => member.AttributeInstances).SelectMany(attribute => attribute.AttributeArguments)
-        where argument is AttributeNamedArgument { Name: "EntryPoint", Value: "exit" or "_exit" or "abort" or "signal" or "sigaction" }
-        select $"{type.FullName} -> {argument.Value}"));
+    private static IEnumerable<string> ExitsAndSignals(IEnumerable<IType> types) =>
+        types.SelectMany(type =>
+            Enumerable.Concat(
+                from call in type.Dependencies.OfType<MethodCallDependency>()
+                where ProcessControl.IsMatch(call.TargetMember.FullName)
+                select $"{type.FullName} -> {call.TargetMember.FullName}",
+                from argument in type
+                    .Members.SelectMany(member => member.AttributeInstances)
+                    .SelectMany(attribute => attribute.AttributeArguments)
+                where
+                    argument
+                        is AttributeNamedArgument
+                        {
+                            Name: "EntryPoint",
+                            Value: "exit" or "_exit" or "abort" or "signal" or "sigaction"
+                        }
+                select $"{type.FullName} -> {argument.Value}"
+            )
+        );
 
     private static Architecture Compile(string source)
     {
-        const string Usings = "using System; using System.Collections.Generic; using System.Runtime.InteropServices; using System.Threading.Tasks;";
-        string[] libraries = ["System.Private.CoreLib", "System.Runtime", "System.Runtime.InteropServices", "System.Console"];
+        const string Usings =
+            "using System; using System.Collections.Generic; using System.Runtime.InteropServices; using System.Threading.Tasks;";
+        string[] libraries =
+        [
+            "System.Private.CoreLib",
+            "System.Runtime",
+            "System.Runtime.InteropServices",
+            "System.Console",
+        ];
         CSharpCompilation compilation = CSharpCompilation.Create(
             "Sample",
             [CSharpSyntaxTree.ParseText(Usings + source)],
             libraries.Select(name => MetadataReference.CreateFromFile(System.Reflection.Assembly.Load(name).Location)),
-            new CSharpCompilationOptions(OutputKind.DynamicallyLinkedLibrary, optimizationLevel: OptimizationLevel.Release));
+            new CSharpCompilationOptions(
+                OutputKind.DynamicallyLinkedLibrary,
+                optimizationLevel: OptimizationLevel.Release
+            )
+        );
         using MemoryStream image = new();
-        Assert.DoesNotContain(compilation.Emit(image).Diagnostics, diagnostic => diagnostic.Severity == DiagnosticSeverity.Error);
+        Assert.DoesNotContain(compilation.Emit(image).Diagnostics, diagnostic =>
+            diagnostic.Severity == DiagnosticSeverity.Error
+        );
         return AssemblyLoader.Load(image.ToArray());
     }
 }

@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>A build started by a script reports its progress. Here "dotnet" is a shell function that ends when the test has seen a report.</summary>
+/// <summary>
+/// A build started by a script reports its progress. Here "dotnet" is a shell function that ends when the test has seen
+/// a report.
+/// </summary>
 public sealed class BuildProgressTests
 {
     [Fact]
@@ -16,20 +19,21 @@ public sealed class BuildProgressTests
             build_with_progress "$log" || echo "exit $?"
             rm "$log"
             """;
-        using Process process = Process.Start(new ProcessStartInfo("bash", ["-c", Script])
-        {
-            WorkingDirectory = Repository.Root,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
+        using Process process = Process.Start(
+            new ProcessStartInfo("bash", ["-c", Script])
+            {
+                WorkingDirectory = Repository.Root,
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            }
+        )!;
 
         string? report;
         do
         {
             report = await process.StandardError.ReadLineAsync(TestContext.Current.CancellationToken);
-        }
-        while (report?.EndsWith("restoring packages") == true);
+        } while (report?.EndsWith("restoring packages") == true);
 
         process.StandardInput.Close();
 

@@ -3,8 +3,9 @@ using RaftStore.TestKit.Processes;
 namespace RaftStore.House.Tests;
 
 /// <summary>
-/// The release's own script builds a Debian package that lintian accepts. Compiling the native programs takes minutes, so small ones stand in for them.
-/// They start the real programs on the JIT compiler, so the manual pages and completions are those of a release.
+/// The release's own script builds a Debian package that lintian accepts. Compiling the native programs takes minutes,
+/// so small ones stand in for them. They start the real programs on the JIT compiler, so the manual pages and
+/// completions are those of a release.
 /// </summary>
 public sealed class DebianPackageTests : IDisposable
 {
@@ -16,9 +17,16 @@ public sealed class DebianPackageTests : IDisposable
         Requires.Programs("gcc", "g++", "make", "dh", "git", "jq", "lintian", "lowdown");
         await CompileStandInAsync("raftstore", ServerProgram.DllPath);
         await CompileStandInAsync("kvctl", ServerProgram.KvctlPath);
-        await File.WriteAllTextAsync(Path.Combine(_directory.FullName, "THIRD-PARTY-NOTICES"), "The stand-ins contain no other components.\n");
+        await File.WriteAllTextAsync(
+            Path.Combine(_directory.FullName, "THIRD-PARTY-NOTICES"),
+            "The stand-ins contain no other components.\n"
+        );
 
-        await RunAsync("bash", Path.Combine(Repository.Root, "scripts", "package.sh"), $"--stand-ins={_directory.FullName}");
+        await RunAsync(
+            "bash",
+            Path.Combine(Repository.Root, "scripts", "package.sh"),
+            $"--stand-ins={_directory.FullName}"
+        );
 
         Assert.Single(_directory.GetFiles("dist/*.deb"));
     }
@@ -28,7 +36,9 @@ public sealed class DebianPackageTests : IDisposable
     private async Task CompileStandInAsync(string name, string dllPath)
     {
         string program = Path.Combine(_directory.FullName, name);
-        await File.WriteAllTextAsync(program + ".c", $$"""
+        await File.WriteAllTextAsync(
+            program + ".c",
+            $$"""
             #include <unistd.h>
             int main(int argc, char **argv) {
                 char *command[argc + 2];
@@ -37,7 +47,8 @@ public sealed class DebianPackageTests : IDisposable
                 for (int i = 1; i <= argc; i++) command[i + 1] = argv[i];
                 return execvp(command[0], command);
             }
-            """);
+            """
+        );
         await RunAsync("gcc", "-s", "-o", program, program + ".c");
     }
 

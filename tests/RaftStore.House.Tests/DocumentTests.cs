@@ -9,14 +9,22 @@ public sealed class DocumentTests
     private static readonly Regex TestName = new("`(?<name>[A-Z][A-Za-z0-9]*(_[A-Za-z0-9]+)+)`");
 
     [Fact]
-    public void Documents_EveryLink_Resolves()
-        => Rule.AssertNone(Repository.Files(".md").SelectMany(path => BrokenLinks(path, Repository.Read(path))));
+    public void Documents_EveryLink_Resolves() =>
+        Rule.AssertNone(Repository.Files(".md").SelectMany(path => BrokenLinks(path, Repository.Read(path))));
 
     [Fact]
     public void Documents_EveryNamedPath_Exists()
     {
-        Rule.AssertNone(Repository.Files(".md").SelectMany(path => Markdown.CodePaths(Repository.Read(path))
-            .Where(named => !Repository.Exists(named)).Select(named => $"{path}: {named}")));
+        Rule.AssertNone(
+            Repository
+                .Files(".md")
+                .SelectMany(path =>
+                    Markdown
+                        .CodePaths(Repository.Read(path))
+                        .Where(named => !Repository.Exists(named))
+                        .Select(named => $"{path}: {named}")
+                )
+        );
     }
 
     [Fact]
@@ -25,34 +33,58 @@ public sealed class DocumentTests
         HashSet<string> documents = [.. Repository.Files(".md").Select(path => Path.GetFileName(path)!)];
 
         Rule.AssertNone(
-            Repository.Files(".cs", ".sh", ".md", ".csproj", ".props", ".proto")
-            .Where(path => !path.StartsWith("tests/RaftStore.House.Tests/"))
-            .SelectMany(path => Markdown.DocumentNames(Repository.Read(path)).Where(name => !documents.Contains(name)).Select(name => $"{path}: {name}")));
+            Repository
+                .Files(".cs", ".sh", ".md", ".csproj", ".props", ".proto")
+                .Where(path => !path.StartsWith("tests/RaftStore.House.Tests/"))
+                .SelectMany(path =>
+                    Markdown
+                        .DocumentNames(Repository.Read(path))
+                        .Where(name => !documents.Contains(name))
+                        .Select(name => $"{path}: {name}")
+                )
+        );
     }
 
     [Fact]
     public void Site_EveryPage_IsInTheSidebarOrAmongTheDecisions()
     {
-        (string sidebar, string decisions) = (Repository.Read("docs/site/toc.yml"), Repository.Read("docs/adr/README.md"));
+        (string sidebar, string decisions) = (
+            Repository.Read("docs/site/toc.yml"),
+            Repository.Read("docs/adr/README.md")
+        );
 
-        Rule.AssertNone(Repository.Files(".md").Where(path => path.StartsWith("docs/")
-            && !sidebar.Contains($"href: ../{path["docs/".Length..]}")
-            && !(path.StartsWith("docs/adr/") && decisions.Contains($"({Path.GetFileName(path)})"))));
+        Rule.AssertNone(
+            Repository
+                .Files(".md")
+                .Where(path =>
+                    path.StartsWith("docs/")
+                    && !sidebar.Contains($"href: ../{path["docs/".Length..]}")
+                    && !(path.StartsWith("docs/adr/") && decisions.Contains($"({Path.GetFileName(path)})"))
+                )
+        );
     }
 
     [Fact]
     public void Verification_EveryNamedTest_Exists()
     {
-        string tests = string.Concat(Repository.Files(".cs").Where(path => path.StartsWith("tests/")).Select(Repository.Read));
-        string[] named = [.. TestName.Matches(Repository.Read("docs/verification.md")).Select(match => match.Groups["name"].Value).Distinct()];
+        string tests = string.Concat(
+            Repository.Files(".cs").Where(path => path.StartsWith("tests/")).Select(Repository.Read)
+        );
+        string[] named =
+        [
+            .. TestName
+                .Matches(Repository.Read("docs/verification.md"))
+                .Select(match => match.Groups["name"].Value)
+                .Distinct(),
+        ];
 
         Assert.True(named.Length > 50, $"only {named.Length} tests are named");
         Rule.AssertNone(named.Where(name => !tests.Contains($" {name}(")));
     }
 
     [Fact]
-    public void DocumentNames_Sample_AreFound()
-        => Assert.Equal(["FORMAT.md", "x-y.md"], Markdown.DocumentNames("// see FORMAT.md, and docs/x-y.md"));
+    public void DocumentNames_Sample_AreFound() =>
+        Assert.Equal(["FORMAT.md", "x-y.md"], Markdown.DocumentNames("// see FORMAT.md, and docs/x-y.md"));
 
     [Theory]
     [InlineData("README.md")]
@@ -68,7 +100,8 @@ public sealed class DocumentTests
     public void Documents_ForNewcomers_Exist(string path) => Assert.True(Repository.Exists(path), path);
 
     [Fact]
-    public void Contributing_Length_StaysReadable() => Assert.InRange(Repository.Read("CONTRIBUTING.md").AsSpan().TrimEnd('\n').Count('\n') + 1, 1, 60);
+    public void Contributing_Length_StaysReadable() =>
+        Assert.InRange(Repository.Read("CONTRIBUTING.md").AsSpan().TrimEnd('\n').Count('\n') + 1, 1, 60);
 
     [Fact]
     public void Links_Sample_FoundOnlyOutsideCode()
@@ -87,13 +120,19 @@ public sealed class DocumentTests
     }
 
     [Fact]
-    public void Anchors_Sample_MatchCodeHosts()
-        => Assert.Contains("the-two-paths-a-put", Markdown.Anchors("# Title\n\n## The two paths: a `PUT`\n"));
+    public void Anchors_Sample_MatchCodeHosts() =>
+        Assert.Contains("the-two-paths-a-put", Markdown.Anchors("# Title\n\n## The two paths: a `PUT`\n"));
 
     [Fact]
     public void BrokenLinks_Sample_AreNamed()
     {
-        string[] broken = [.. BrokenLinks("docs/x.md", "[a](../global.json) [b](nothing.md) [c](https://example.org/x) [d](#there) [e](#gone)\n# There\n")];
+        string[] broken =
+        [
+            .. BrokenLinks(
+                "docs/x.md",
+                "[a](../global.json) [b](nothing.md) [c](https://example.org/x) [d](#there) [e](#gone)\n# There\n"
+            ),
+        ];
 
         Assert.Equal(["docs/x.md: nothing.md", "docs/x.md: #gone"], broken);
     }
@@ -108,13 +147,18 @@ public sealed class DocumentTests
             }
 
             string[] parts = link.Split('#', 2);
-            string target = parts[0].Length == 0 ? path : Path.Combine(Path.GetDirectoryName(path)!, Uri.UnescapeDataString(parts[0]));
+            string target =
+                parts[0].Length == 0
+                    ? path
+                    : Path.Combine(Path.GetDirectoryName(path)!, Uri.UnescapeDataString(parts[0]));
             bool isWhole = parts.Length == 1;
             if (parts[0].Length > 0 && !Repository.Exists(target))
             {
                 yield return $"{path}: {link}";
             }
-            else if (!isWhole && !Markdown.Anchors(parts[0].Length == 0 ? text : Repository.Read(target)).Contains(parts[1]))
+            else if (
+                !isWhole && !Markdown.Anchors(parts[0].Length == 0 ? text : Repository.Read(target)).Contains(parts[1])
+            )
             {
                 yield return $"{path}: {link}";
             }

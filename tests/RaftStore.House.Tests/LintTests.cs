@@ -18,7 +18,9 @@ public sealed class LintTests
     private static async Task LintAsync(string linter, IEnumerable<string> files)
     {
         Requires.Programs(linter);
-        ProgramResult ran = await ProgramResult.RunAsync(new ProcessStartInfo(linter, files) { WorkingDirectory = Repository.Root });
+        ProgramResult ran = await ProgramResult.RunAsync(
+            new ProcessStartInfo(linter, files) { WorkingDirectory = Repository.Root }
+        );
 
         Assert.True(ran.Code == 0, $"{linter} exited with {ran.Code}:\n{ran.Printed}");
     }

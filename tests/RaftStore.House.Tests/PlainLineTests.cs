@@ -2,11 +2,16 @@ using RaftStore.House.Tests.Scanning;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>A line does one step, and a decision is an <c>if</c>. Older code has denser lines, which are rewritten as their files change. So their numbers may
-/// only fall.</summary>
+/// <summary>
+/// A line does one step, and a decision is an <c>if</c>. Older code has denser lines, which are rewritten as their
+/// files change. So their numbers may only fall.
+/// </summary>
 public sealed class PlainLineTests
 {
-    /// <summary>How far a number may fall before its limit must follow. Otherwise new dense lines could take the place of old ones.</summary>
+    /// <summary>
+    /// How far a number may fall before its limit must follow. Otherwise new dense lines could take the place of old
+    /// ones.
+    /// </summary>
     private const int MaxSlack = 10;
 
     [Fact]
@@ -33,7 +38,13 @@ public sealed class PlainLineTests
     {
         int count = Repository.Files(".cs").Where(path => path.StartsWith("src/")).Select(Repository.Read).Sum(countIn);
 
-        Assert.True(count <= limit, $"There are {count} such lines, but the limit is {limit}. Write one step in each line, and decide with an if.");
-        Assert.True(count >= limit - MaxSlack, $"There are only {count} such lines now. Lower the limit in this test from {limit} to {count}.");
+        Assert.True(
+            count <= limit,
+            $"There are {count} such lines, but the limit is {limit}. Write one step in each line, and decide with an if."
+        );
+        Assert.True(
+            count >= limit - MaxSlack,
+            $"There are only {count} such lines now. Lower the limit in this test from {limit} to {count}."
+        );
     }
 }

@@ -2,7 +2,9 @@ using RaftStore.House.Tests.Scanning;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>Which project may refer to which. A new reference needs a decision, and an arrow in the architecture's diagram.</summary>
+/// <summary>
+/// Which project may refer to which. A new reference needs a decision, and an arrow in the architecture's diagram.
+/// </summary>
 public sealed class ProjectReferenceTests
 {
     [Fact]
@@ -28,8 +30,8 @@ public sealed class ProjectReferenceTests
     {
         string solution = Repository.Read("RaftStore.sln").Replace('\\', '/');
 
-        Assert.All(
-            Repository.Files(".csproj").Where(path => !path.StartsWith("samples/")),
-            path => Assert.Contains($"\"{path}\"", solution));
+        Assert.All(Repository.Files(".csproj").Where(path => !path.StartsWith("samples/")), path =>
+            Assert.Contains($"\"{path}\"", solution)
+        );
     }
 }

@@ -2,13 +2,14 @@ using System.Diagnostics;
 
 namespace RaftStore.House.Tests;
 
-/// <summary>Scripts look at their arguments before they build for minutes. Here "dotnet" is a program that only fails.</summary>
+/// <summary>
+/// Scripts look at their arguments before they build for minutes. Here "dotnet" is a program that only fails.
+/// </summary>
 public sealed class ScriptArgumentTests : IDisposable
 {
     private readonly TempDirectory _programs = new();
 
-    public ScriptArgumentTests()
-        => File.CreateSymbolicLink(_programs.PathOf("dotnet"), "/bin/false");
+    public ScriptArgumentTests() => File.CreateSymbolicLink(_programs.PathOf("dotnet"), "/bin/false");
 
     [Theory]
     [InlineData("bench.sh", "--nosuch")]

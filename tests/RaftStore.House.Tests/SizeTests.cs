@@ -13,8 +13,14 @@ public sealed class SizeTests
     public void Lines_Length_IsWithinLimit()
     {
         Rule.AssertNone(
-            Repository.Files(".cs", ".js", ".css").Where(path => !path.Contains("/vendor/"))
-            .SelectMany(path => LongLines(Repository.Read(path)).Select(line => $"{path}:{line}: above {MaxLineCharacters} characters")));
+            Repository
+                .Files(".cs", ".js", ".css")
+                .Where(path => !path.Contains("/vendor/"))
+                .SelectMany(path =>
+                    LongLines(Repository.Read(path))
+                        .Select(line => $"{path}:{line}: above {MaxLineCharacters} characters")
+                )
+        );
     }
 
     [Fact]
@@ -22,25 +28,46 @@ public sealed class SizeTests
     {
         IEnumerable<string> files = Repository.Files(".cs").Where(path => path.StartsWith("src/RaftStore.Kv/"));
 
-        Assert.Equal(["src/RaftStore.Kv/Memory/NativeSegment.cs"], files.Where(path => Repository.Read(path).Contains(" unsafe ")));
+        Assert.Equal(
+            ["src/RaftStore.Kv/Memory/NativeSegment.cs"],
+            files.Where(path => Repository.Read(path).Contains(" unsafe "))
+        );
     }
 
     // --help prints the comment at the top of a script.
     [Fact]
     public void HelpOfScripts_Lines_FitATerminal()
     {
-        Rule.AssertNone(Repository.Files(".sh").SelectMany(path => Repository.Read(path).Split('\n').Skip(1)
-            .TakeWhile(line => line.StartsWith('#'))
-            .Where(line => line.Length > TerminalWidth + "# ".Length)
-            .Select(line => $"{path}: above {TerminalWidth} characters: {line}")));
+        Rule.AssertNone(
+            Repository
+                .Files(".sh")
+                .SelectMany(path =>
+                    Repository
+                        .Read(path)
+                        .Split('\n')
+                        .Skip(1)
+                        .TakeWhile(line => line.StartsWith('#'))
+                        .Where(line => line.Length > TerminalWidth + "# ".Length)
+                        .Select(line => $"{path}: above {TerminalWidth} characters: {line}")
+                )
+        );
     }
 
     [Fact]
     public void Members_Length_IsWithinLimit()
     {
-        Rule.AssertNone(Repository.Files(".cs").SelectMany(path => CSharpSource.Members(Repository.Read(path))
-            .Where(member => member.LineCount > MaxMemberLines)
-            .Select(member => $"{path}:{member.FirstLine}: {member.LineCount} lines, above {MaxMemberLines}")));
+        Rule.AssertNone(
+            Repository
+                .Files(".cs")
+                .SelectMany(path =>
+                    CSharpSource
+                        .Members(Repository.Read(path))
+                        .Where(member => member.LineCount > MaxMemberLines)
+                        .Select(member =>
+                            $"{path}:{member.FirstLine}: {member.LineCount} lines, above {MaxMemberLines}"
+                        )
+                )
+        );
     }
 
     [Fact]
@@ -68,7 +95,9 @@ public sealed class SizeTests
         Assert.Equal([(8, 1), (12, 4)], CSharpSource.Members(Sample));
     }
 
-    /// <summary>The numbers of the lines that are too long. Raw strings are exempt: they are pages or server responses.</summary>
+    /// <summary>
+    /// The numbers of the lines that are too long. Raw strings are exempt: they are pages or server responses.
+    /// </summary>
     private static IEnumerable<int> LongLines(string text)
     {
         string[] lines = text.Split('\n');

@@ -5,5 +5,6 @@ internal static class Knobs
 {
     public static int Seed => Number("SEED") ?? Random.Shared.Next(1_000_000);
 
-    public static int? Number(string name) => Environment.GetEnvironmentVariable(name) is { } text ? int.Parse(text) : null;
+    public static int? Number(string name) =>
+        Environment.GetEnvironmentVariable(name) is { } text ? int.Parse(text) : null;
 }

@@ -10,7 +10,15 @@ internal static class Operations
     public const int PerLevel = 20;
 
     public static RequestOp Put(string key, ReadOnlyMemory<byte> value, long lease = 0) =>
-        new() { RequestPut = new PutRequest { Key = Bytes(key), Value = value, Lease = lease } };
+        new()
+        {
+            RequestPut = new PutRequest
+            {
+                Key = Bytes(key),
+                Value = value,
+                Lease = lease,
+            },
+        };
 
     /// <summary>The end of the range that holds the keys with this prefix.</summary>
     public static string EndOf(string prefix) => prefix[..^1] + (char)(prefix[^1] + 1);
@@ -21,7 +29,12 @@ internal static class Operations
         List<RequestOp> level = [.. operations];
         while (level.Count > PerLevel)
         {
-            level = [.. level.Chunk(PerLevel).Select(some => new RequestOp { RequestTxn = new TxnRequest { Success = [.. some] } })];
+            level =
+            [
+                .. level
+                    .Chunk(PerLevel)
+                    .Select(some => new RequestOp { RequestTxn = new TxnRequest { Success = [.. some] } }),
+            ];
         }
 
         return level;

@@ -31,7 +31,9 @@ public static class MutantList
     public static IReadOnlyList<KnownMutant> ReadAll(string repository)
     {
         List<KnownMutant> all = [];
-        foreach (string path in Directory.GetFiles(Path.Combine(repository, Folder), "*.txt").Order(StringComparer.Ordinal))
+        foreach (
+            string path in Directory.GetFiles(Path.Combine(repository, Folder), "*.txt").Order(StringComparer.Ordinal)
+        )
         {
             all.AddRange(Parse(File.ReadAllText(path), Path.GetFileName(path)));
         }
@@ -86,11 +88,21 @@ public static class MutantList
 
         public KnownMutant Finish(string listName)
         {
-            Edit[] edits = [.. _edits.Select(edit => new Edit(edit.Path, string.Join('\n', edit.Original), string.Join('\n', edit.Replacement)))];
+            Edit[] edits =
+            [
+                .. _edits.Select(edit => new Edit(
+                    edit.Path,
+                    string.Join('\n', edit.Original),
+                    string.Join('\n', edit.Replacement)
+                )),
+            ];
             string condition = $"Mutant.IsOn(\"{Name}\")";
-            string? lack = Name.Length == 0 || !Name.All(letter => letter is '-' or (>= 'a' and <= 'z')) ? "a name in lower-case letters and hyphens"
+            string? lack =
+                Name.Length == 0 || !Name.All(letter => letter is '-' or (>= 'a' and <= 'z'))
+                    ? "a name in lower-case letters and hyphens"
                 : _incident.Count == 0 ? "a sentence that says what happened"
-                : edits.Length == 0 || edits.Any(edit => edit.Original.Length == 0 || edit.Original == edit.Replacement) ? "a change"
+                : edits.Length == 0 || edits.Any(edit => edit.Original.Length == 0 || edit.Original == edit.Replacement)
+                    ? "a change"
                 : !edits.Any(edit => edit.Replacement.Contains(condition)) ? condition
                 : null;
             return lack is null
@@ -115,7 +127,12 @@ public static class MutantList
 
             if (line.StartsWith(HeadOfSeed))
             {
-                return ulong.TryParse(line[HeadOfSeed.Length..], NumberStyles.None, CultureInfo.InvariantCulture, out _seed);
+                return ulong.TryParse(
+                    line[HeadOfSeed.Length..],
+                    NumberStyles.None,
+                    CultureInfo.InvariantCulture,
+                    out _seed
+                );
             }
 
             _incident.Add(line.Trim());

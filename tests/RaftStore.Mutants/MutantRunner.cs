@@ -22,7 +22,8 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
         await Parallel.ForEachAsync(options.Mutants, perCore, (mutant, _) => SearchAsync(mutant));
 
-        // If the unchanged code fails too, the failure says nothing about a mutant. The same workers run it, in case a mutant has left damage in one.
+        // If the unchanged code fails too, the failure says nothing about a mutant. The same workers run it, in case a
+        // mutant has left damage in one.
         await Parallel.ForEachAsync(_noticed.Values.Distinct(), perCore, (trial, _) => RunUnchangedAsync(trial));
         if (!_falseAlarms.IsEmpty)
         {
@@ -50,7 +51,9 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
             if (failure is not null)
             {
                 _noticed[mutant] = trial;
-                await output.WriteLineAsync($"killed   {mutant.Name}: {failure[..Math.Min(failure.Length, MaxFailureLength)]}");
+                await output.WriteLineAsync(
+                    $"killed   {mutant.Name}: {failure[..Math.Min(failure.Length, MaxFailureLength)]}"
+                );
                 return;
             }
         }
@@ -82,7 +85,9 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         string? failure = await RunAsync(trial, mutant: null);
         if (failure is not null)
         {
-            _falseAlarms.Enqueue($"FALSE ALARM: this also fails without any mutant: {trial.Program} {trial.Arguments}: {failure}");
+            _falseAlarms.Enqueue(
+                $"FALSE ALARM: this also fails without any mutant: {trial.Program} {trial.Arguments}: {failure}"
+            );
         }
     }
 
@@ -111,8 +116,10 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         }
         else if (drifted.Length > 0)
         {
-            output.WriteLine("The recorded seeds of some mutants no longer notice them. To save time, record the ones that do: "
-                + $"scripts/mutants.sh --record {string.Join(' ', drifted.Select(mutant => mutant.Name))}");
+            output.WriteLine(
+                "The recorded seeds of some mutants no longer notice them. To save time, record the ones that do: "
+                    + $"scripts/mutants.sh --record {string.Join(' ', drifted.Select(mutant => mutant.Name))}"
+            );
         }
     }
 
@@ -121,7 +128,9 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         string[] survivors = [.. options.Mutants.Except(_noticed.Keys).Select(mutant => mutant.Name)];
         if (survivors.Length > 0)
         {
-            output.WriteLine($"{survivors.Length} of {options.Mutants.Count} mutants survived: {string.Join(", ", survivors)}");
+            output.WriteLine(
+                $"{survivors.Length} of {options.Mutants.Count} mutants survived: {string.Join(", ", survivors)}"
+            );
             return 6;
         }
 

@@ -18,7 +18,9 @@ try
         return await runner.RunAsync();
     }
 
-    return Refuse("usage: weave PROJECT TARGET, or run [--record] [--within N] [NAME …]. N must be above 0, and every name must be in a list.");
+    return Refuse(
+        "usage: weave PROJECT TARGET, or run [--record] [--within N] [NAME …]. N must be above 0, and every name must be in a list."
+    );
 }
 catch (FormatException wrong)
 {

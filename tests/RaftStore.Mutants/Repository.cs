@@ -15,7 +15,8 @@ public static class Repository
                 at = at.Parent;
             }
 
-            return at?.FullName ?? throw new InvalidOperationException($"no checkout of RaftStore around {AppContext.BaseDirectory}");
+            return at?.FullName
+                ?? throw new InvalidOperationException($"no checkout of RaftStore around {AppContext.BaseDirectory}");
         }
     }
 }

@@ -23,8 +23,15 @@ public sealed record RunOptions(IReadOnlyList<KnownMutant> Mutants, ulong Within
                 case "--record":
                     options = options with { Record = true };
                     break;
-                case "--within" when i + 1 < words.Count && ulong.TryParse(words[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out ulong within)
-                    && within > 0:
+                case "--within"
+                    when i + 1 < words.Count
+                        && ulong.TryParse(
+                            words[i + 1],
+                            NumberStyles.None,
+                            CultureInfo.InvariantCulture,
+                            out ulong within
+                        )
+                        && within > 0:
                     options = options with { Within = within };
                     i++;
                     break;

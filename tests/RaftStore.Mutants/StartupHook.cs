@@ -3,8 +3,11 @@ using System.Runtime.CompilerServices;
 using RaftStore.Mutants;
 using Xunit.Runner.InProc.SystemConsole;
 
-/// <summary>The inside of a <see cref="Worker"/>. The runtime calls this class, by its name, before the <c>Main</c> of the simulator or of a test
-/// assembly. It runs that program once for each line of the standard input, so the code is compiled only once for all mutants.</summary>
+/// <summary>
+/// The inside of a <see cref="Worker"/>. The runtime calls this class, by its name, before the <c>Main</c> of the
+/// simulator or of a test assembly. It runs that program once for each line of the standard input, so the code is
+/// compiled only once for all mutants.
+/// </summary>
 internal static class StartupHook
 {
     public static void Initialize()

@@ -8,7 +8,9 @@ internal sealed record Trial(string Program, string Arguments, ulong Seed)
 {
     public const string Simulator = "RaftStore.Simulation";
 
-    public static Trial Of(NamedTest test) => new(test.Project, $"-noColor -noLogo -noAutoReporters -stopOnFail -method *{test.Name}", Seed: 0);
+    public static Trial Of(NamedTest test) =>
+        new(test.Project, $"-noColor -noLogo -noAutoReporters -stopOnFail -method *{test.Name}", Seed: 0);
 
-    public static Trial Of(string scenario, ulong seed) => new(Simulator, $"--scenario {scenario} --first {seed} --seeds 1", seed);
+    public static Trial Of(string scenario, ulong seed) =>
+        new(Simulator, $"--scenario {scenario} --first {seed} --seeds 1", seed);
 }

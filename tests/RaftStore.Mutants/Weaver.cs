@@ -1,9 +1,13 @@
 namespace RaftStore.Mutants;
 
-/// <summary>Weaves mutants into source files: the files on disk stay as they are, and the build compiles the copies.</summary>
+/// <summary>
+/// Weaves mutants into source files: the files on disk stay as they are, and the build compiles the copies.
+/// </summary>
 public static class Weaver
 {
-    /// <summary>The entry of <see cref="AppContext"/> in which a worker shares the name of the active mutant with every library.</summary>
+    /// <summary>
+    /// The entry of <see cref="AppContext"/> in which a worker shares the name of the active mutant with every library.
+    /// </summary>
     public const string SwitchName = "RaftStore.ActiveMutant";
 
     /// <summary>The file that lists the sources that the copies replace, one per line.</summary>
@@ -24,9 +28,19 @@ public static class Weaver
 
         """;
 
-    /// <summary>Writes a project's changed sources, the switch, and the list of what they replace into <paramref name="target"/>.</summary>
-    /// <exception cref="FormatException">An original does not occur in its file exactly once, or two edits overlap.</exception>
-    public static void WeaveProject(string repository, string project, string target, IReadOnlyList<KnownMutant> mutants)
+    /// <summary>
+    /// Writes a project's changed sources, the switch, and the list of what they replace into
+    /// <paramref name="target"/>.
+    /// </summary>
+    /// <exception cref="FormatException">
+    /// An original does not occur in its file exactly once, or two edits overlap.
+    /// </exception>
+    public static void WeaveProject(
+        string repository,
+        string project,
+        string target,
+        IReadOnlyList<KnownMutant> mutants
+    )
     {
         Directory.CreateDirectory(target);
         string prefix = Path.GetRelativePath(repository, project).Replace('\\', '/') + "/";
@@ -70,11 +84,14 @@ public static class Weaver
             foreach (Edit edit in mutant.Edits.Where(edit => edit.Path == path))
             {
                 int[] found = [.. Occurrences(source, edit.Original)];
-                matches.Add(found.Length == 1
-                    ? (found[0], edit, mutant.Name)
-                    : throw new FormatException(
-                        $"mutant '{mutant.Name}': its original lines occur {found.Length} times in {path}, but must occur exactly once. Correct them in "
-                        + $"{MutantList.Folder}:\n{edit.Original}"));
+                matches.Add(
+                    found.Length == 1
+                        ? (found[0], edit, mutant.Name)
+                        : throw new FormatException(
+                            $"mutant '{mutant.Name}': its original lines occur {found.Length} times in {path}, but must occur exactly once. Correct them in "
+                                + $"{MutantList.Folder}:\n{edit.Original}"
+                        )
+                );
             }
         }
 
@@ -84,13 +101,18 @@ public static class Weaver
             if (matches[i].Start + matches[i].Edit.Original.Length > matches[i - 1].Start)
             {
                 throw new FormatException(
-                    $"mutants '{matches[i].Mutant}' and '{matches[i - 1].Mutant}' change the same lines of {path}: give them different ones");
+                    $"mutants '{matches[i].Mutant}' and '{matches[i - 1].Mutant}' change the same lines of {path}: give them different ones"
+                );
             }
         }
 
         foreach ((int start, Edit edit, _) in matches)
         {
-            source = string.Concat(source.AsSpan(0, start), edit.Replacement, source.AsSpan(start + edit.Original.Length));
+            source = string.Concat(
+                source.AsSpan(0, start),
+                edit.Replacement,
+                source.AsSpan(start + edit.Original.Length)
+            );
         }
 
         return source;

@@ -2,8 +2,10 @@ using System.Diagnostics;
 
 namespace RaftStore.Mutants;
 
-/// <summary>A process that runs one trial after another (see <see cref="StartupHook"/>). A new process would spend far longer in the JIT compiler
-/// than in the trial, so it is replaced only after it has crashed or hung.</summary>
+/// <summary>
+/// A process that runs one trial after another (see <see cref="StartupHook"/>). A new process would spend far longer in
+/// the JIT compiler than in the trial, so it is replaced only after it has crashed or hung.
+/// </summary>
 internal sealed class Worker(string repository, string program) : IDisposable
 {
     /// <summary>Tells the runtime which library has the <see cref="StartupHook"/>.</summary>
@@ -15,7 +17,10 @@ internal sealed class Worker(string repository, string program) : IDisposable
     /// <summary>Stops a mutant that allocates endlessly. An unchanged run needs a fraction of this.</summary>
     private const string MaxHeapBytes = "0x80000000"; // 2 GiB
 
-    /// <summary>A run that is silent for this long counts as hanging. An unchanged run takes a second or two, and much longer on a busy machine.</summary>
+    /// <summary>
+    /// A run that is silent for this long counts as hanging. An unchanged run takes a second or two, and much longer on
+    /// a busy machine.
+    /// </summary>
     private static readonly TimeSpan MaxSilence = TimeSpan.FromMinutes(4);
 
     private Process? _process;

@@ -1,8 +1,8 @@
 using System.Runtime.Versioning;
 using Xunit.v3;
 
-// These tests mostly wait: for processes, elections and timers. So five classes at a time are not too many for two cores. The collections that need
-// the process or the machine for themselves run after all others.
+// These tests mostly wait: for processes, elections and timers. So five classes at a time are not too many for two
+// cores. The collections that need the process or the machine for themselves run after all others.
 [assembly: Parallelization(MaxThreads = 5)]
 
 // These tests use the signals and tools of Linux.

@@ -13,10 +13,15 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
     {
         string[] lines = Lines();
 
-        Assert.All(ProblemAssert.Types, type => Assert.Contains(lines, line => line.StartsWith($"| {type.Status} | `{type.Name}` |")));
-        Assert.Equal(ProblemAssert.Types.Count,
-            lines.Count(line => line.Length > 5 && line.StartsWith("| ") && char.IsAsciiDigit(line[2])
-            && line[5..].StartsWith(" | `")));
+        Assert.All(ProblemAssert.Types, type =>
+            Assert.Contains(lines, line => line.StartsWith($"| {type.Status} | `{type.Name}` |"))
+        );
+        Assert.Equal(
+            ProblemAssert.Types.Count,
+            lines.Count(line =>
+                line.Length > 5 && line.StartsWith("| ") && char.IsAsciiDigit(line[2]) && line[5..].StartsWith(" | `")
+            )
+        );
     }
 
     [Fact]
@@ -24,7 +29,12 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
     {
         string document = string.Join('\n', Lines());
 
-        foreach (Parameter parameter in typeof(Parameters).GetFields().Select(field => field.GetValue(null)).OfType<Parameter>())
+        foreach (
+            Parameter parameter in typeof(Parameters)
+                .GetFields()
+                .Select(field => field.GetValue(null))
+                .OfType<Parameter>()
+        )
         {
             Assert.Contains(parameter.Name, document);
         }
@@ -33,27 +43,38 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public void HttpApi_TableOfRoutes_MatchesTheServer()
     {
-        IEnumerable<string> rows = MappedRoute.Of(node.Server)
-            .Where(route => route.Etcd is null && route.Policy.MetricName != "etcd" && !(route.Policy.IsOnMetricsPort && route.Path.LastIndexOf('/') > 0))
-            .Select(route => $"| `{route.Path.Replace("**", "")}` | {string.Join(", ", route.Methods)} | "
-                + $"{NameOf(route.Policy.NodeState)} | {(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |");
+        IEnumerable<string> rows = MappedRoute
+            .Of(node.Server)
+            .Where(route =>
+                route.Etcd is null
+                && route.Policy.MetricName != "etcd"
+                && !(route.Policy.IsOnMetricsPort && route.Path.LastIndexOf('/') > 0)
+            )
+            .Select(route =>
+                $"| `{route.Path.Replace("**", "")}` | {string.Join(", ", route.Methods)} | "
+                + $"{NameOf(route.Policy.NodeState)} | {(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |"
+            );
 
         IEnumerable<string> table = Lines().SkipWhile(line => !line.StartsWith("| path | methods |")).Skip(2);
 
-        Assert.Equal(rows.Order(StringComparer.Ordinal), table.TakeWhile(line => line.Length > 0).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            rows.Order(StringComparer.Ordinal),
+            table.TakeWhile(line => line.Length > 0).Order(StringComparer.Ordinal)
+        );
     }
 
     private static string NameOf(RequiredPermission permission) =>
         permission.ToString().Replace(", OrSelf", ", or none to change your own password").ToLowerInvariant();
 
-    private static string NameOf(RequiredNodeState state) => state switch
-    {
-        RequiredNodeState.None => "",
-        RequiredNodeState.Bootstrapped => "a formed cluster",
-        RequiredNodeState.Running => "a node that is not shutting down",
-        RequiredNodeState.Serving => "a serving node",
-        _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Not a node state."),
-    };
+    private static string NameOf(RequiredNodeState state) =>
+        state switch
+        {
+            RequiredNodeState.None => "",
+            RequiredNodeState.Bootstrapped => "a formed cluster",
+            RequiredNodeState.Running => "a node that is not shutting down",
+            RequiredNodeState.Serving => "a serving node",
+            _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Not a node state."),
+        };
 
     private static string[] Lines([CallerFilePath] string thisFile = "") =>
         File.ReadAllLines(Path.Combine(Path.GetDirectoryName(thisFile)!, "..", "..", "docs", "http-api.md"));

@@ -36,7 +36,10 @@ internal static class CommandLine
             {
                 names[option] = args[i + 1];
             }
-            else if (ulong.TryParse(args[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out ulong number) && number < int.MaxValue)
+            else if (
+                ulong.TryParse(args[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out ulong number)
+                && number < int.MaxValue
+            )
             {
                 numbers[option] = number;
             }
@@ -46,7 +49,10 @@ internal static class CommandLine
             }
         }
 
-        Scenario[] scenarios = [.. Scenario.All.Where(scenario => scenario.Name == names.GetValueOrDefault("--scenario", scenario.Name))];
+        Scenario[] scenarios =
+        [
+            .. Scenario.All.Where(scenario => scenario.Name == names.GetValueOrDefault("--scenario", scenario.Name)),
+        ];
         if (scenarios.Length == 0)
         {
             return Refuse($"the scenarios are {string.Join(", ", Simulator.Scenarios)}");
@@ -85,14 +91,21 @@ internal static class CommandLine
             return Refuse("--seeds must be at least 1");
         }
 
-        SeedBatchRunner batch = new(Console.Out, Console.Error, (scenario, seed) => Simulator.Run(scenario, seed, fault)) { AddedFault = fault };
+        SeedBatchRunner batch = new(Console.Out, Console.Error, (scenario, seed) =>
+            Simulator.Run(scenario, seed, fault)
+        )
+        {
+            AddedFault = fault,
+        };
         return batch.Run(scenarios, numbers.GetValueOrDefault("--first", 1UL), runs);
     }
 
     private static int Print(Scenario scenario, ulong seed, Fault? fault)
     {
         FaultProfile profile = Simulator.ProfileOf(scenario, seed, fault);
-        return TracePrinter.Print(seed, profile, Console.Out, listener => Simulator.Run(seed, profile, scenario.Run, listener));
+        return TracePrinter.Print(seed, profile, Console.Out, listener =>
+            Simulator.Run(seed, profile, scenario.Run, listener)
+        );
     }
 
     private static int Refuse(string why)

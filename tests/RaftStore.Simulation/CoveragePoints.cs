@@ -1,6 +1,9 @@
 namespace RaftStore.Simulation;
 
-/// <summary>The coverage points: rare situations that the faults should cause. If a batch of runs misses one, the faults do not work as intended.</summary>
+/// <summary>
+/// The coverage points: rare situations that the faults should cause. If a batch of runs misses one, the faults do not
+/// work as intended.
+/// </summary>
 internal static class CoveragePoints
 {
     /// <summary>The number of seeds that reach even the <see cref="Rare"/> points.</summary>
@@ -328,7 +331,7 @@ internal static class CoveragePoints
     ];
 
     public static IReadOnlyList<string> OfCluster { get; } =
-        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices];
+    [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices];
 
     /// <summary>The points that a smaller batch may miss by chance. A test of its own reaches each.</summary>
     public static IReadOnlyList<string> Rare { get; } = ["node started from a disk damaged in use"];

@@ -12,10 +12,10 @@ internal sealed class ProgressTracer(SimulatedWorld world, Workload workload)
     private (int Applied, int NotApplied, int Unknown, int Read, int Refused) _counts;
 
     public void Start() => world.Events.After(EveryUs, () =>
-    {
-        Look();
-        Start();
-    });
+        {
+            Look();
+            Start();
+        });
 
     private void Look()
     {
@@ -26,14 +26,22 @@ internal sealed class ProgressTracer(SimulatedWorld world, Workload workload)
         }
 
         WorkloadCounts now = workload.Counts;
-        (int Applied, int NotApplied, int Unknown, int Read, int Refused) counts = (now.WritesApplied, now.WritesNotApplied, now.WritesUnknown,
-            now.ReadsCompleted, now.ReadsRefused);
-        string progress = committed > _committed
-            ? $"committed to entry {committed}, {committed - _committed} more" : $"nothing committed beyond entry {committed}";
+        (int Applied, int NotApplied, int Unknown, int Read, int Refused) counts = (
+            now.WritesApplied,
+            now.WritesNotApplied,
+            now.WritesUnknown,
+            now.ReadsCompleted,
+            now.ReadsRefused
+        );
+        string progress =
+            committed > _committed
+                ? $"committed to entry {committed}, {committed - _committed} more"
+                : $"nothing committed beyond entry {committed}";
         world.Trace.Print(
             $"  ({progress}; clients: {counts.Applied - _counts.Applied} writes and {counts.Read - _counts.Read} reads served, "
-            + $"{counts.NotApplied - _counts.NotApplied + counts.Refused - _counts.Refused} refused, "
-            + $"{counts.Unknown - _counts.Unknown} with an unknown outcome)");
+                + $"{counts.NotApplied - _counts.NotApplied + counts.Refused - _counts.Refused} refused, "
+                + $"{counts.Unknown - _counts.Unknown} with an unknown outcome)"
+        );
         (_committed, _counts) = (committed, counts);
     }
 }

@@ -6,9 +6,15 @@ using RaftStore.Simulation.Scenarios;
 namespace RaftStore.Simulation;
 
 /// <summary>Runs many seeds on all cores, with one thread per run.</summary>
-/// <param name="output">Receives the report: the broken rules, the count of each coverage point, and finally the verdict.</param>
+/// <param name="output">
+/// Receives the report: the broken rules, the count of each coverage point, and finally the verdict.
+/// </param>
 /// <param name="progress">Receives periodic progress lines.</param>
-internal sealed class SeedBatchRunner(TextWriter output, TextWriter progress, Func<Scenario, ulong, SimulationResult> run)
+internal sealed class SeedBatchRunner(
+    TextWriter output,
+    TextWriter progress,
+    Func<Scenario, ulong, SimulationResult> run
+)
 {
     private const int ProgressEvery = 20;
 
@@ -19,7 +25,9 @@ internal sealed class SeedBatchRunner(TextWriter output, TextWriter progress, Fu
     private readonly Lock _gate = new();
     private readonly List<(Scenario Scenario, SimulationResult Result)> _done = [];
 
-    /// <summary>The fault that every run has been given; null for none. Such runs need not reach the usual coverage points.</summary>
+    /// <summary>
+    /// The fault that every run has been given; null for none. Such runs need not reach the usual coverage points.
+    /// </summary>
     public Fault? AddedFault { get; init; }
 
     private long VirtualMs => _done.Sum(done => done.Result.VirtualMs);
@@ -43,16 +51,18 @@ internal sealed class SeedBatchRunner(TextWriter output, TextWriter progress, Fu
 
         // Without a limit, the thread pool would start more and more runs on a busy machine, and each run takes memory.
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
-        Parallel.ForEach(Partitioner.Create(runs, EnumerablePartitionerOptions.NoBuffering), perCore,
-            next => Record(next.Scenario, run(next.Scenario, next.Seed), runs.Count));
+        Parallel.ForEach(Partitioner.Create(runs, EnumerablePartitionerOptions.NoBuffering), perCore, next =>
+            Record(next.Scenario, run(next.Scenario, next.Seed), runs.Count)
+        );
 
         List<string> defects = [.. scenarios.SelectMany(Summarize)];
         defects.ForEach(output.WriteLine);
-        output.WriteLine(Failures > 0
-            ? $"{Failures} of {runs.Count} runs failed"
-            :
-                $"every rule held in {runs.Count} runs: {VirtualMs / 1000} virtual seconds in {_watch.Elapsed.TotalSeconds:F1} s, {Speed} "
-                + $"on {Environment.ProcessorCount} cores");
+        output.WriteLine(
+            Failures > 0
+                ? $"{Failures} of {runs.Count} runs failed"
+                : $"every rule held in {runs.Count} runs: {VirtualMs / 1000} virtual seconds in {_watch.Elapsed.TotalSeconds:F1} s, {Speed} "
+                    + $"on {Environment.ProcessorCount} cores"
+        );
         return defects.Count == 0 ? 0 : 6;
     }
 
@@ -77,7 +87,13 @@ internal sealed class SeedBatchRunner(TextWriter output, TextWriter progress, Fu
     /// <returns>A line for each failed seed, and for each sign that the runs test less than they should.</returns>
     private List<string> Summarize(Scenario scenario)
     {
-        SimulationResult[] results = [.. _done.Where(done => done.Scenario == scenario).Select(done => done.Result).OrderBy(result => result.Seed)];
+        SimulationResult[] results =
+        [
+            .. _done
+                .Where(done => done.Scenario == scenario)
+                .Select(done => done.Result)
+                .OrderBy(result => result.Seed),
+        ];
         SortedDictionary<string, long> hits = new(StringComparer.Ordinal);
         foreach ((string point, long times) in results.SelectMany(result => result.CoverageHits))
         {
@@ -87,15 +103,24 @@ internal sealed class SeedBatchRunner(TextWriter output, TextWriter progress, Fu
         output.WriteLine($"{scenario.Name}, {results.Length} seeds:");
         foreach ((string point, long times) in hits)
         {
-            output.WriteLine($"{times,10}  {point}");
+            output.WriteLine($"{times, 10}  {point}");
         }
 
-        string replay = $"scripts/simulate.sh --scenario {scenario.Name}{(AddedFault is null ? "" : $" --fault {AddedFault}")} --seed";
-        List<string> defects = [.. results.Where(result => result.Failure is not null).Select(result => $"replay: {replay} {result.Seed}")];
+        string replay =
+            $"scripts/simulate.sh --scenario {scenario.Name}{(AddedFault is null ? "" : $" --fault {AddedFault}")} --seed";
+        List<string> defects =
+        [
+            .. results.Where(result => result.Failure is not null).Select(result => $"replay: {replay} {result.Seed}"),
+        ];
         if (AddedFault is null && (ulong)results.Length >= scenario.Seeds)
         {
-            IEnumerable<string> due = scenario.Points.Except(results.Length < CoveragePoints.SeedsForRare ? CoveragePoints.Rare : []);
-            defects.AddRange(due.Except(hits.Keys).Select(point => $"never occurred in {scenario.Name}, although a fault exists to cause it: {point}"));
+            IEnumerable<string> due = scenario.Points.Except(
+                results.Length < CoveragePoints.SeedsForRare ? CoveragePoints.Rare : []
+            );
+            defects.AddRange(
+                due.Except(hits.Keys)
+                    .Select(point => $"never occurred in {scenario.Name}, although a fault exists to cause it: {point}")
+            );
         }
 
         long abandoned = hits.GetValueOrDefault("search for an order abandoned");

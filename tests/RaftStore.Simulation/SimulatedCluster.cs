@@ -9,9 +9,14 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation;
 
-/// <summary>A healthy cluster for an ordinary test that waits for a TTL, a timeout or an election. The test runs in virtual time, and calls the real endpoints.
-/// All invariants of the simulator apply meanwhile.</summary>
-/// <remarks>The test may await only its clients and this class. A real timer or the thread pool would take it out of the simulation, which fails it.</remarks>
+/// <summary>
+/// A healthy cluster for an ordinary test that waits for a TTL, a timeout or an election. The test runs in virtual
+/// time, and calls the real endpoints. All invariants of the simulator apply meanwhile.
+/// </summary>
+/// <remarks>
+/// The test may await only its clients and this class. A real timer or the thread pool would take it out of the
+/// simulation, which fails it.
+/// </remarks>
 internal sealed class SimulatedCluster
 {
     private const long MaxTestMs = 3_600_000;
@@ -24,8 +29,25 @@ internal sealed class SimulatedCluster
 
     private SimulatedCluster(int nodes, Func<ServerSettings, ServerSettings> configure)
     {
-        ServiceProfile services = new(HasMachineFaults: false, HasAccounts: false, HostileTenants: 0, Logins: 0, CompactEveryMs: 0);
-        _world = new SimulatedWorld(seed: 1, new FaultProfile { Machines = nodes, Services = services, Configure = configure }) { IsHealed = true };
+        ServiceProfile services = new(
+            HasMachineFaults: false,
+            HasAccounts: false,
+            HostileTenants: 0,
+            Logins: 0,
+            CompactEveryMs: 0
+        );
+        _world = new SimulatedWorld(
+            seed: 1,
+            new FaultProfile
+            {
+                Machines = nodes,
+                Services = services,
+                Configure = configure,
+            }
+        )
+        {
+            IsHealed = true,
+        };
         _servers = new SimulatedServers(_world);
         _machine = new ClientMachine(_world, number: 1);
     }
@@ -46,7 +68,11 @@ internal sealed class SimulatedCluster
     /// <param name="configure">Changes the flags of the services and the APIs.</param>
     /// <param name="issuers">See <see cref="SimulatedWorld.Issuers"/>.</param>
     public static void Run(
-        int nodes, Func<ServerSettings, ServerSettings> configure, Func<SimulatedCluster, Task> test, Func<IssuerRequest, byte[]>? issuers = null)
+        int nodes,
+        Func<ServerSettings, ServerSettings> configure,
+        Func<SimulatedCluster, Task> test,
+        Func<IssuerRequest, byte[]>? issuers = null
+    )
     {
         SimulatedCluster cluster = new(nodes, configure);
         SimulatedWorld world = cluster._world;
@@ -55,14 +81,19 @@ internal sealed class SimulatedCluster
         SimAssert.That(world.Within(MaxWaitMs, () => world.Leader is not null), "a new cluster elects no leader");
         world.Settle();
         Task running = cluster._machine.Start("the test", () => test(cluster));
-        SimAssert.That(world.Within(MaxTestMs, () => running.IsCompleted), "the test does not end within a virtual hour");
+        SimAssert.That(
+            world.Within(MaxTestMs, () => running.IsCompleted),
+            "the test does not end within a virtual hour"
+        );
     }
 
     /// <summary>An HTTP client for a node; by default, for the first.</summary>
-    public HttpClient Http(SimulatedMachine? node = null) => new(CreateHandler()) { BaseAddress = AddressOf(node), Timeout = Timeout.InfiniteTimeSpan };
+    public HttpClient Http(SimulatedMachine? node = null) =>
+        new(CreateHandler()) { BaseAddress = AddressOf(node), Timeout = Timeout.InfiniteTimeSpan };
 
     /// <summary>A gRPC caller for a node; by default, for the first.</summary>
-    public GrpcCaller Grpc(SimulatedMachine? node = null, string? token = null) => new(_machine, _servers, AddressOf(node)) { Token = token };
+    public GrpcCaller Grpc(SimulatedMachine? node = null, string? token = null) =>
+        new(_machine, _servers, AddressOf(node)) { Token = token };
 
     /// <summary>A .NET client for all nodes.</summary>
     /// <param name="configure">May change the client's options.</param>
@@ -84,7 +115,9 @@ internal sealed class SimulatedCluster
 
     public Task DelayAsync(TimeSpan delay) => _machine.DelayAsync((long)delay.TotalMilliseconds);
 
-    /// <summary>Stops the test's process with all its clients, as SIGSTOP does. Completes a moment after the process has woken.</summary>
+    /// <summary>
+    /// Stops the test's process with all its clients, as SIGSTOP does. Completes a moment after the process has woken.
+    /// </summary>
     public Task PauseProcessAsync(TimeSpan duration)
     {
         _machine.PausedUntilUs = _world.Events.NowUs + (long)duration.TotalMicroseconds;
@@ -117,5 +150,6 @@ internal sealed class SimulatedCluster
 
     private Uri AddressOf(SimulatedMachine? node) => SimulatedServers.AddressOf((node ?? Nodes[0]).Name);
 
-    private SimulatedHttpHandler CreateHandler() => new(_machine, _servers, faultsPerMille: 0, new RetryMeter(_machine));
+    private SimulatedHttpHandler CreateHandler() =>
+        new(_machine, _servers, faultsPerMille: 0, new RetryMeter(_machine));
 }

@@ -14,8 +14,15 @@ namespace RaftStore.Simulation;
 /// <param name="CoverageHits">How often each coverage point was reached.</param>
 /// <param name="VirtualMs">The length of the run in virtual milliseconds.</param>
 /// <param name="Failure">The broken rule and the end of the trace; null if all rules held.</param>
-public sealed record SimulationResult(ulong Seed, string TraceHash, FaultProfile Profile, WorkloadCounts Counts, IReadOnlyDictionary<string,
-    long> CoverageHits, long VirtualMs, string? Failure)
+public sealed record SimulationResult(
+    ulong Seed,
+    string TraceHash,
+    FaultProfile Profile,
+    WorkloadCounts Counts,
+    IReadOnlyDictionary<string, long> CoverageHits,
+    long VirtualMs,
+    string? Failure
+)
 {
     /// <summary>The broken rule and its time, without the trace; null if all rules held.</summary>
     public string? BrokenRule { get; init; }
@@ -27,17 +34,30 @@ public static class Simulator
     /// <summary>The names of the scenarios. The first is the default.</summary>
     public static IReadOnlyList<string> Scenarios { get; } = [.. Scenario.All.Select(scenario => scenario.Name)];
 
-    /// <summary>Runs a seed of a scenario to its end, or to the first broken rule. The same seed gives the same run in any process.</summary>
+    /// <summary>
+    /// Runs a seed of a scenario to its end, or to the first broken rule. The same seed gives the same run in any
+    /// process.
+    /// </summary>
     /// <exception cref="ArgumentException">There is no such scenario.</exception>
     public static SimulationResult Run(string scenario, ulong seed) =>
-        Run(Scenario.Find(scenario) ?? throw new ArgumentException($"There is no scenario '{scenario}'.", nameof(scenario)), seed);
+        Run(
+            Scenario.Find(scenario)
+                ?? throw new ArgumentException($"There is no scenario '{scenario}'.", nameof(scenario)),
+            seed
+        );
 
     /// <param name="added">A fault that strikes in addition to the seed's own.</param>
-    internal static SimulationResult Run(Scenario scenario, ulong seed, Fault? added = null) => Run(seed, ProfileOf(scenario, seed, added), scenario.Run);
+    internal static SimulationResult Run(Scenario scenario, ulong seed, Fault? added = null) =>
+        Run(seed, ProfileOf(scenario, seed, added), scenario.Run);
 
     /// <summary>Runs a scenario, or a script, in a world with a given profile.</summary>
     /// <param name="listener">Receives each line of the trace as it happens, on any thread but one at a time.</param>
-    internal static SimulationResult Run(ulong seed, FaultProfile profile, Action<SimulatedWorld> run, Action<string>? listener = null)
+    internal static SimulationResult Run(
+        ulong seed,
+        FaultProfile profile,
+        Action<SimulatedWorld> run,
+        Action<string>? listener = null
+    )
     {
         SimulatedWorld world = new(seed, profile, listener);
         string? broken = null;
@@ -53,10 +73,22 @@ public static class Simulator
             failure = Describe(world, broken, exception);
         }
 
-        return new SimulationResult(seed, world.Trace.Hash, profile, world.Counts, world.Coverage.Hits, world.Events.NowMs, failure) { BrokenRule = broken };
+        return new SimulationResult(
+            seed,
+            world.Trace.Hash,
+            profile,
+            world.Counts,
+            world.Coverage.Hits,
+            world.Events.NowMs,
+            failure
+        )
+        {
+            BrokenRule = broken,
+        };
     }
 
-    internal static FaultProfile ProfileOf(Scenario scenario, ulong seed, Fault? added) => added is null ? scenario.Draw(seed) : scenario.Draw(seed).Add(added);
+    internal static FaultProfile ProfileOf(Scenario scenario, ulong seed, Fault? added) =>
+        added is null ? scenario.Draw(seed) : scenario.Draw(seed).Add(added);
 
     private static string Describe(SimulatedWorld world, string broken, Exception exception)
     {

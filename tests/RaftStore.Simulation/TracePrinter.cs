@@ -11,13 +11,21 @@ namespace RaftStore.Simulation;
 /// <summary>Prints a run as a readable trace.</summary>
 public static class TracePrinter
 {
-    /// <summary>Runs a seed and prints each event with its virtual time, then the verdict, and the trace hash as the last line.</summary>
+    /// <summary>
+    /// Runs a seed and prints each event with its virtual time, then the verdict, and the trace hash as the last line.
+    /// </summary>
     /// <returns>0, or 6 if a rule was broken.</returns>
-    public static int Print(ulong seed, FaultProfile profile, TextWriter output, Func<Action<string>, SimulationResult> run)
+    public static int Print(
+        ulong seed,
+        FaultProfile profile,
+        TextWriter output,
+        Func<Action<string>, SimulationResult> run
+    )
     {
         output.WriteLine(
             $"seed {seed}: {profile.Machines} {(profile.Machines == 1 ? "machine" : "machines")} with simulated disks, network and "
-            + $"clocks, called by their ids in the cluster");
+                + $"clocks, called by their ids in the cluster"
+        );
         output.WriteLine($"faults and sizes: {Describe(profile)}");
         SimulationResult result = run(output.WriteLine);
         WorkloadCounts counts = result.Counts;
@@ -25,12 +33,15 @@ public static class TracePrinter
         {
             output.WriteLine(
                 $"clients: {counts.WritesApplied} writes applied, {counts.WritesNotApplied} not applied, {counts.WritesUnknown} with an unknown outcome; "
-                    + $"{counts.ReadsCompleted} reads served, {counts.ReadsRefused} refused");
+                    + $"{counts.ReadsCompleted} reads served, {counts.ReadsRefused} refused"
+            );
         }
 
-        output.WriteLine(result.BrokenRule is null
-            ? $"every rule held for {result.VirtualMs / 1000.0:F1} virtual seconds"
-            : $"FAILED: {result.BrokenRule}");
+        output.WriteLine(
+            result.BrokenRule is null
+                ? $"every rule held for {result.VirtualMs / 1000.0:F1} virtual seconds"
+                : $"FAILED: {result.BrokenRule}"
+        );
         output.WriteLine($"trace hash: {result.TraceHash}");
         return result.Failure is null ? 0 : 6;
     }
@@ -38,12 +49,16 @@ public static class TracePrinter
     /// <summary>Describes a profile in words.</summary>
     public static string Describe(FaultProfile profile)
     {
-        IEnumerable<string> faults = Fault.All.Where(profile.Has).Select(fault => $"{fault} ({profile.MeanMs(fault)} ms)");
+        IEnumerable<string> faults = Fault
+            .All.Where(profile.Has)
+            .Select(fault => $"{fault} ({profile.MeanMs(fault)} ms)");
         return string.Join(", ", faults.Append(DescribeSettings(profile)));
     }
 
     /// <summary>Describes the enabled settings of a record in words: "zones 2, drift up to 5 %, …".</summary>
-    private static string DescribeSettings<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(T settings)
+    private static string DescribeSettings<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T
+    >(T settings)
     {
         List<string> parts = [];
         foreach (PropertyInfo property in typeof(T).GetProperties(BindingFlags.Public | BindingFlags.Instance))
@@ -69,8 +84,11 @@ public static class TracePrinter
             {
                 parts.Add($"network faults ({IdentifierFormatter.Of(troubles)})");
             }
-            else if (value is int or long && Convert.ToInt64(value, CultureInfo.InvariantCulture) is not 0 and var number
-                && property.Name != nameof(FaultProfile.Machines))
+            else if (
+                value is int or long
+                && Convert.ToInt64(value, CultureInfo.InvariantCulture) is not 0 and var number
+                && property.Name != nameof(FaultProfile.Machines)
+            )
             {
                 parts.Add(IdentifierFormatter.Of(property.Name, number));
             }

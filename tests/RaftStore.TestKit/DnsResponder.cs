@@ -76,13 +76,46 @@ public sealed class DnsResponder : IDisposable
             all = _names.GetValueOrDefault(string.Join('.', labels), []);
         }
 
-        IPAddress[] matching = [.. all.Where(address => address.AddressFamily == (type == 1 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6))];
-        List<byte> response = [query[0], query[1], 0x81, (byte)(all.Length == 0 ? 0x83 : 0x80), 0, 1, 0, (byte)matching.Length, 0, 0, 0, 0,
-            .. query[12..end]];
+        IPAddress[] matching =
+        [
+            .. all.Where(address =>
+                address.AddressFamily == (type == 1 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6)
+            ),
+        ];
+        List<byte> response =
+        [
+            query[0],
+            query[1],
+            0x81,
+            (byte)(all.Length == 0 ? 0x83 : 0x80),
+            0,
+            1,
+            0,
+            (byte)matching.Length,
+            0,
+            0,
+            0,
+            0,
+            .. query[12..end],
+        ];
         foreach (IPAddress address in matching)
         {
             byte[] bytes = address.GetAddressBytes();
-            response.AddRange([0xC0, 12, (byte)(type >> 8), (byte)type, 0, 1, 0, 0, 0, 0, 0, (byte)bytes.Length, .. bytes]);
+            response.AddRange([
+                0xC0,
+                12,
+                (byte)(type >> 8),
+                (byte)type,
+                0,
+                1,
+                0,
+                0,
+                0,
+                0,
+                0,
+                (byte)bytes.Length,
+                .. bytes,
+            ]);
         }
 
         return [.. response];

@@ -4,12 +4,14 @@ using System.Text;
 
 namespace RaftStore.TestKit;
 
-/// <summary>Feeds a decoder with modified samples, from a seed. Inputs that reach new code are kept and modified further. A decoder may refuse an input only
-/// in the documented way, and must not use memory out of proportion to the input.</summary>
+/// <summary>
+/// Feeds a decoder with modified samples, from a seed. Inputs that reach new code are kept and modified further. A
+/// decoder may refuse an input only in the documented way, and must not use memory out of proportion to the input.
+/// </summary>
 /// <remarks>
-/// The decoder's result, without its numbers, tells whether code is new: each refusal message stands for one path through the code. FUZZ_INPUTS sets the number
-/// of inputs per decoder. A normal run uses <see cref="OrdinaryInputs"/>, always the same ones. It starts with the samples and the stored corpus from
-/// earlier, longer runs.
+/// The decoder's result, without its numbers, tells whether code is new: each refusal message stands for one path
+/// through the code. FUZZ_INPUTS sets the number of inputs per decoder. A normal run uses <see cref="OrdinaryInputs"/>,
+/// always the same ones. It starts with the samples and the stored corpus from earlier, longer runs.
 /// </remarks>
 public sealed class Fuzzer
 {
@@ -18,8 +20,19 @@ public sealed class Fuzzer
 
     private const int MaxCorpus = 2_000;
     private const int MaxLength = 64 << 10;
-    private static readonly byte[][] Extremes = [[0], [0xFF], [0x7F], [0x80], [0, 0, 0, 0], [0xFF, 0xFF, 0xFF, 0xFF], [0xFF, 0xFF, 0xFF, 0x7F],
-        [0, 0, 0, 0x80], [0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F], [0, 0, 0, 0, 0, 0, 0, 0x80]];
+    private static readonly byte[][] Extremes =
+    [
+        [0],
+        [0xFF],
+        [0x7F],
+        [0x80],
+        [0, 0, 0, 0],
+        [0xFF, 0xFF, 0xFF, 0xFF],
+        [0xFF, 0xFF, 0xFF, 0x7F],
+        [0, 0, 0, 0x80],
+        [0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F],
+        [0, 0, 0, 0, 0, 0, 0, 0x80],
+    ];
 
     private readonly Random _random;
     private readonly IReadOnlyList<byte[]> _samples;
@@ -37,10 +50,16 @@ public sealed class Fuzzer
         _stored = stored;
     }
 
-    /// <summary>Corrects checksums and lengths after a modification, to reach the code behind them. Half of the inputs are treated like this.</summary>
+    /// <summary>
+    /// Corrects checksums and lengths after a modification, to reach the code behind them. Half of the inputs are
+    /// treated like this.
+    /// </summary>
     public Func<byte[], byte[]>? Reseal { get; init; }
 
-    /// <summary>Bytes that the decoder may allocate for an input, in addition to <see cref="AllocatedBytesPerByte"/> for each of its bytes.</summary>
+    /// <summary>
+    /// Bytes that the decoder may allocate for an input, in addition to <see cref="AllocatedBytesPerByte"/> for each of
+    /// its bytes.
+    /// </summary>
     public long MaxAllocatedBytes { get; init; } = 64 << 10;
 
     /// <inheritdoc cref="MaxAllocatedBytes"/>
@@ -56,7 +75,9 @@ public sealed class Fuzzer
     /// <param name="reseal">See <see cref="Reseal"/>.</param>
     /// <param name="inputs">See <see cref="Inputs"/>.</param>
     /// <param name="maxAllocatedBytes">See <see cref="MaxAllocatedBytes"/>.</param>
-    /// <param name="test">The name of the test. The part before its first underscore, together with the seed, names the stored corpus.</param>
+    /// <param name="test">
+    /// The name of the test. The part before its first underscore, together with the seed, names the stored corpus.
+    /// </param>
     public static Fuzzer Of(
         int seed,
         IEnumerable<byte[]> samples,
@@ -64,17 +85,20 @@ public sealed class Fuzzer
         Func<byte[], byte[]>? reseal = null,
         int inputs = OrdinaryInputs,
         long maxAllocatedBytes = 64 << 10,
-        [CallerMemberName] string test = "")
-        => new(seed, samples, decode, StoredCorpus.Load($"{test.Split('_')[0]}-{seed}"))
+        [CallerMemberName] string test = ""
+    ) =>
+        new(seed, samples, decode, StoredCorpus.Load($"{test.Split('_')[0]}-{seed}"))
         {
             Reseal = reseal,
             Inputs = inputs,
-            MaxAllocatedBytes = maxAllocatedBytes
+            MaxAllocatedBytes = maxAllocatedBytes,
         };
 
     /// <summary>Runs, and fails at the first input that the decoder cannot handle.</summary>
     /// <returns>How often the decoder reached each path.</returns>
-    /// <param name="minPaths">How many different results the inputs must reach. With fewer, the decoder's first check has refused nearly all.</param>
+    /// <param name="minPaths">
+    /// How many different results the inputs must reach. With fewer, the decoder's first check has refused nearly all.
+    /// </param>
     public IReadOnlyDictionary<string, int> Run(int minPaths = 1)
     {
         // The first pass is a warm-up, because one-time allocations are not an input's fault.
@@ -92,8 +116,14 @@ public sealed class Fuzzer
 
         _corpus.AddRange(_samples);
         _corpus.AddRange(_stored.Inputs);
-        int count = int.TryParse(Environment.GetEnvironmentVariable("FUZZ_INPUTS"), NumberStyles.None, CultureInfo.InvariantCulture, out int wanted)
-            ? wanted : Inputs;
+        int count = int.TryParse(
+            Environment.GetEnvironmentVariable("FUZZ_INPUTS"),
+            NumberStyles.None,
+            CultureInfo.InvariantCulture,
+            out int wanted
+        )
+            ? wanted
+            : Inputs;
         for (int number = 0; number < count; number++)
         {
             byte[] input = Mutate(_corpus[_random.Next(_corpus.Count)]);
@@ -138,7 +168,8 @@ public sealed class Fuzzer
         {
             throw new Xunit.Sdk.XunitException(
                 $"{defect.GetType().Name}: {defect.Message}\non the {input.Length} bytes "
-                + $"{Convert.ToHexString(input.AsSpan(0, Math.Min(input.Length, 4096)))}\n{defect.StackTrace}");
+                    + $"{Convert.ToHexString(input.AsSpan(0, Math.Min(input.Length, 4096)))}\n{defect.StackTrace}"
+            );
         }
 
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
@@ -149,9 +180,11 @@ public sealed class Fuzzer
             before = GC.GetAllocatedBytesForCurrentThread();
             _decode(input);
             allocated = GC.GetAllocatedBytesForCurrentThread() - before;
-            Assert.True(allocated <= limit,
+            Assert.True(
+                allocated <= limit,
                 $"{allocated} bytes allocated, above {limit}, for the {input.Length} bytes "
-                + $"{Convert.ToHexString(input.AsSpan(0, Math.Min(input.Length, 4096)))}");
+                    + $"{Convert.ToHexString(input.AsSpan(0, Math.Min(input.Length, 4096)))}"
+            );
         }
 
         string path = WithoutNumbers(result);
@@ -160,8 +193,11 @@ public sealed class Fuzzer
         return (path, isNew);
     }
 
-    /// <summary>The result without its numbers, and without the text between the first and the last quotation mark. Both come from the input, and quoted
-    /// text may itself contain quotation marks. Results separated by bars are treated one by one.</summary>
+    /// <summary>
+    /// The result without its numbers, and without the text between the first and the last quotation mark. Both come
+    /// from the input, and quoted text may itself contain quotation marks. Results separated by bars are treated one by
+    /// one.
+    /// </summary>
     private static string WithoutNumbers(string result)
     {
         StringBuilder path = new(result.Length);
@@ -172,7 +208,12 @@ public sealed class Fuzzer
             for (int i = 0; i < part.Length; i++)
             {
                 bool isQuoted = first >= 0 && i >= first && i <= last;
-                if (!isQuoted && part[i] is not '-' && !char.IsAsciiHexDigitLower(part[i]) && !char.IsAsciiDigit(part[i]))
+                if (
+                    !isQuoted
+                    && part[i] is not '-'
+                    && !char.IsAsciiHexDigitLower(part[i])
+                    && !char.IsAsciiDigit(part[i])
+                )
                 {
                     path.Append(part[i]);
                 }

@@ -27,13 +27,17 @@ internal sealed record Http2Frame(Http2FrameType Type, byte Flags, int Stream, b
 
     public static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
-    public bool EndsStream => Type == Http2FrameType.Reset || (Type is Http2FrameType.Data or Http2FrameType.Headers && (Flags & EndStream) != 0);
+    public bool EndsStream =>
+        Type == Http2FrameType.Reset
+        || (Type is Http2FrameType.Data or Http2FrameType.Headers && (Flags & EndStream) != 0);
 
     /// <summary>The window of new streams that this SETTINGS frame announces.</summary>
-    public int InitialWindowBytes => Payload.Chunk(6)
-        .Where(setting => setting[1] == InitialWindowSetting)
-        .Select(setting => BinaryPrimitives.ReadInt32BigEndian(setting.AsSpan(2)))
-        .LastOrDefault(DefaultWindowBytes);
+    public int InitialWindowBytes =>
+        Payload
+            .Chunk(6)
+            .Where(setting => setting[1] == InitialWindowSetting)
+            .Select(setting => BinaryPrimitives.ReadInt32BigEndian(setting.AsSpan(2)))
+            .LastOrDefault(DefaultWindowBytes);
 
     public static async Task<Http2Frame> ReadAsync(Stream wire, CancellationToken cancel = default)
     {
@@ -41,24 +45,37 @@ internal sealed record Http2Frame(Http2FrameType Type, byte Flags, int Stream, b
         await wire.ReadExactlyAsync(header, cancel);
         byte[] payload = new byte[BinaryPrimitives.ReadInt32BigEndian(header) >>> 8];
         await wire.ReadExactlyAsync(payload, cancel);
-        return new Http2Frame((Http2FrameType)header[3], header[4], BinaryPrimitives.ReadInt32BigEndian(header.AsSpan(5)), payload);
+        return new Http2Frame(
+            (Http2FrameType)header[3],
+            header[4],
+            BinaryPrimitives.ReadInt32BigEndian(header.AsSpan(5)),
+            payload
+        );
     }
 
     public static byte[] Headers(int stream, IEnumerable<(string Name, string Value)> fields, bool ends)
     {
         byte flags = ends ? (byte)(EndHeaders | EndStream) : EndHeaders;
-        return Encode(Http2FrameType.Headers, flags, stream, [.. fields.SelectMany(field => Literal(field.Name, field.Value))]);
+        return Encode(
+            Http2FrameType.Headers,
+            flags,
+            stream,
+            [.. fields.SelectMany(field => Literal(field.Name, field.Value))]
+        );
     }
 
-    public static byte[] Data(int stream, ReadOnlySpan<byte> data, bool ends) => Encode(Http2FrameType.Data, ends ? EndStream : default, stream, data);
+    public static byte[] Data(int stream, ReadOnlySpan<byte> data, bool ends) =>
+        Encode(Http2FrameType.Data, ends ? EndStream : default, stream, data);
 
     public static byte[] Cancel(int stream) => Encode(Http2FrameType.Reset, 0, stream, BigEndian(CancelCode));
 
-    public static byte[] InitialWindow(int bytes) => Encode(Http2FrameType.Settings, 0, 0, [0, InitialWindowSetting, .. BigEndian(bytes)]);
+    public static byte[] InitialWindow(int bytes) =>
+        Encode(Http2FrameType.Settings, 0, 0, [0, InitialWindowSetting, .. BigEndian(bytes)]);
 
     public static byte[] SettingsAck() => Encode(Http2FrameType.Settings, Ack, 0, []);
 
-    public static byte[] WindowUpdate(int stream, int bytes) => Encode(Http2FrameType.WindowUpdate, 0, stream, BigEndian(bytes));
+    public static byte[] WindowUpdate(int stream, int bytes) =>
+        Encode(Http2FrameType.WindowUpdate, 0, stream, BigEndian(bytes));
 
     public static byte[] GoAway() => Encode(Http2FrameType.GoAway, 0, 0, new byte[8]);
 

@@ -3,10 +3,14 @@ using System.Net.Sockets;
 
 namespace RaftStore.TestKit;
 
-/// <summary>Hands out ports for nodes, each only once, also across test processes. They are below the range that the system uses for outgoing
-/// connections, so that a node that was down for a while finds its port free.</summary>
-/// <remarks>Tests run in parallel, and a port is bound only when its node starts. So each TCP port is reserved by binding the UDP port
-/// with the same number. Only one process can hold that, and the system releases it when the process ends.</remarks>
+/// <summary>
+/// Hands out ports for nodes, each only once, also across test processes. They are below the range that the system uses
+/// for outgoing connections, so that a node that was down for a while finds its port free.
+/// </summary>
+/// <remarks>
+/// Tests run in parallel, and a port is bound only when its node starts. So each TCP port is reserved by binding the
+/// UDP port with the same number. Only one process can hold that, and the system releases it when the process ends.
+/// </remarks>
 public static class Ports
 {
     private const int First = 20_000;
@@ -47,7 +51,9 @@ public static class Ports
             }
         }
 
-        throw new InvalidOperationException($"From {First} to {End} there are no {distances.Count} free ports that belong together.");
+        throw new InvalidOperationException(
+            $"From {First} to {End} there are no {distances.Count} free ports that belong together."
+        );
     }
 
     private static bool TryClaim(int start, IReadOnlyList<int> distances)

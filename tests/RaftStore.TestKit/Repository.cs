@@ -1,10 +1,23 @@
 namespace RaftStore.TestKit;
 
-/// <summary>The files of the checkout that this test assembly was built from, by paths relative to its root, with "/".</summary>
+/// <summary>
+/// The files of the checkout that this test assembly was built from, by paths relative to its root, with "/".
+/// </summary>
 public static class Repository
 {
-    private static readonly string[] SkippedDirectories = ["bin", "obj", ".git", ".build", ".cluster", ".vs", ".idea", "TestResults",
-        "BenchmarkDotNet.Artifacts", "dist"];
+    private static readonly string[] SkippedDirectories =
+    [
+        "bin",
+        "obj",
+        ".git",
+        ".build",
+        ".cluster",
+        ".vs",
+        ".idea",
+        "TestResults",
+        "BenchmarkDotNet.Artifacts",
+        "dist",
+    ];
 
     /// <summary>The directory that holds the solution.</summary>
     public static string Root { get; } = FindRoot();
@@ -50,7 +63,11 @@ public static class Repository
 
     private static string FindRoot()
     {
-        for (DirectoryInfo? directory = new(AppContext.BaseDirectory); directory is not null; directory = directory.Parent)
+        for (
+            DirectoryInfo? directory = new(AppContext.BaseDirectory);
+            directory is not null;
+            directory = directory.Parent
+        )
         {
             if (File.Exists(Path.Combine(directory.FullName, "RaftStore.sln")))
             {

@@ -12,7 +12,10 @@ public static class Requires
         string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
         foreach (string program in programs)
         {
-            Assert.SkipUnless(directories.Any(directory => File.Exists(Path.Combine(directory, program))), $"{program} is not installed.");
+            Assert.SkipUnless(
+                directories.Any(directory => File.Exists(Path.Combine(directory, program))),
+                $"{program} is not installed."
+            );
         }
     }
 
@@ -22,10 +25,15 @@ public static class Requires
     {
         try
         {
-            using Process probe = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardError = true, RedirectStandardOutput = true })!;
+            using Process probe = Process.Start(
+                new ProcessStartInfo(program, arguments) { RedirectStandardError = true, RedirectStandardOutput = true }
+            )!;
             probe.StandardError.ReadToEnd();
             probe.WaitForExit();
-            Assert.SkipUnless(probe.ExitCode == 0, $"This test needs {what}, but {program} exited with {probe.ExitCode}.");
+            Assert.SkipUnless(
+                probe.ExitCode == 0,
+                $"This test needs {what}, but {program} exited with {probe.ExitCode}."
+            );
         }
         catch (Win32Exception)
         {
@@ -34,7 +42,17 @@ public static class Requires
     }
 
     /// <summary>Requires strace, and the permission to make system calls fail with it.</summary>
-    public static void Strace() => Command("to make system calls fail", "strace", "-f", "-o", "/dev/null", "-e", "inject=fdatasync:error=EIO", "true");
+    public static void Strace() =>
+        Command(
+            "to make system calls fail",
+            "strace",
+            "-f",
+            "-o",
+            "/dev/null",
+            "-e",
+            "inject=fdatasync:error=EIO",
+            "true"
+        );
 
     /// <summary>Requires the tools and the permission to create network namespaces with packet filters.</summary>
     public static void NetworkNamespaces()
@@ -49,6 +67,13 @@ public static class Requires
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "Loop devices and mounts need root.");
         Programs("losetup", "mkfs.ext4", "mount", "fallocate");
-        Command("a free loop device and the permission to mount", "unshare", "--mount", "sh", "-c", "losetup -f && mount -t tmpfs tmpfs /mnt");
+        Command(
+            "a free loop device and the permission to mount",
+            "unshare",
+            "--mount",
+            "sh",
+            "-c",
+            "losetup -f && mount -t tmpfs tmpfs /mnt"
+        );
     }
 }

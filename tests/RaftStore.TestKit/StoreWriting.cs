@@ -8,7 +8,8 @@ namespace RaftStore.TestKit;
 public static class StoreWriting
 {
     /// <summary>The command that changes one replicated setting.</summary>
-    public static byte[] Setting(string name, long value) => SettingsCommand.Encode([new KvSettingChange(KvSetting.Find(name)!, value)]);
+    public static byte[] Setting(string name, long value) =>
+        SettingsCommand.Encode([new KvSettingChange(KvSetting.Find(name)!, value)]);
 
     /// <summary>A transaction without comparisons.</summary>
     public static KvTransaction ToTransaction(this KvOperations operations) => new([], operations, new KvOperations());

@@ -1,7 +1,10 @@
 namespace RaftStore.TestKit;
 
-/// <summary>The interesting inputs of a decoder, stored in the repository as Fuzzing/Corpus/NAME.txt of the test project: one per line in base 64, the
-/// shortest known for each code path. With FUZZ_KEEP=true (scripts/fuzz.sh --keep) a run writes its findings there; other runs only read.</summary>
+/// <summary>
+/// The interesting inputs of a decoder, stored in the repository as Fuzzing/Corpus/NAME.txt of the test project: one
+/// per line in base 64, the shortest known for each code path. With FUZZ_KEEP=true (scripts/fuzz.sh --keep) a run
+/// writes its findings there; other runs only read.
+/// </summary>
 internal sealed class StoredCorpus
 {
     /// <summary>Longer inputs are not stored, because people review the changes to the file.</summary>
@@ -28,15 +31,22 @@ internal sealed class StoredCorpus
     public static StoredCorpus Load(string name)
     {
         // From bin/CONFIGURATION/FRAMEWORK back to the project, so that git sees what a run stores.
-        string path = Path.GetFullPath(Path.Combine(AppContext.BaseDirectory, "../../../Fuzzing/Corpus", name + ".txt"));
+        string path = Path.GetFullPath(
+            Path.Combine(AppContext.BaseDirectory, "../../../Fuzzing/Corpus", name + ".txt")
+        );
         string[] lines = IsKeeping && !File.Exists(path) ? [] : File.ReadAllLines(path);
         return new StoredCorpus(path, [.. lines.Select(Convert.FromBase64String)]);
     }
 
-    /// <summary>Stores <paramref name="input"/> if no shorter one is known that reaches <paramref name="codePath"/>.</summary>
+    /// <summary>
+    /// Stores <paramref name="input"/> if no shorter one is known that reaches <paramref name="codePath"/>.
+    /// </summary>
     public void Keep(string codePath, byte[] input)
     {
-        if (input.Length <= MaxInputBytes && (!_shortest.TryGetValue(codePath, out byte[]? known) || input.Length < known.Length))
+        if (
+            input.Length <= MaxInputBytes
+            && (!_shortest.TryGetValue(codePath, out byte[]? known) || input.Length < known.Length)
+        )
         {
             _shortest[codePath] = input;
         }
@@ -51,7 +61,10 @@ internal sealed class StoredCorpus
         }
 
         Directory.CreateDirectory(Path.GetDirectoryName(_path)!);
-        IEnumerable<byte[]> kept = _shortest.Values.OrderBy(input => input.Length).ThenBy(Convert.ToHexString, StringComparer.Ordinal).Take(MaxInputs);
+        IEnumerable<byte[]> kept = _shortest
+            .Values.OrderBy(input => input.Length)
+            .ThenBy(Convert.ToHexString, StringComparer.Ordinal)
+            .Take(MaxInputs);
         File.WriteAllLines(_path, kept.Select(Convert.ToBase64String));
     }
 }

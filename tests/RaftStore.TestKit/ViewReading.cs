@@ -12,9 +12,7 @@ public static class ViewReading
     public static long Count(this RangeCursor cursor)
     {
         long count;
-        while (!cursor.TryCount(out count))
-        {
-        }
+        while (!cursor.TryCount(out count)) { }
 
         return count;
     }
@@ -22,9 +20,7 @@ public static class ViewReading
     public static KvResult Finish(this ReadOnlyTransaction transaction)
     {
         KvResult result;
-        while (!transaction.TryFinish(out result))
-        {
-        }
+        while (!transaction.TryFinish(out result)) { }
 
         return result;
     }
@@ -50,9 +46,22 @@ public static class ViewReading
             return ([.. cursor.Items()], cursor.Count(), cursor.More);
         }
 
-        public (List<KvItem> Items, long Count, bool More) List(KeyRange range, long revision, int limit = 0, bool reverse = false)
-            => revision == 0 && view.CompactedRevision == 0
-                ? ([], 0, false) : view.Query(new RangeQuery(range) { Revision = revision == 0 ? -1 : revision, Limit = limit, IsDescending = reverse });
+        public (List<KvItem> Items, long Count, bool More) List(
+            KeyRange range,
+            long revision,
+            int limit = 0,
+            bool reverse = false
+        ) =>
+            revision == 0 && view.CompactedRevision == 0
+                ? ([], 0, false)
+                : view.Query(
+                    new RangeQuery(range)
+                    {
+                        Revision = revision == 0 ? -1 : revision,
+                        Limit = limit,
+                        IsDescending = reverse,
+                    }
+                );
 
         public List<KvItem> ItemsAt(long revision) => view.List(KeyRange.From(default), revision).Items;
 

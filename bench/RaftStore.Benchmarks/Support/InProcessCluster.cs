@@ -12,7 +12,9 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Benchmarks.Support;
 
-/// <summary>Three whole nodes in this process, with their own threads and a network that delivers frames at once.</summary>
+/// <summary>
+/// Three whole nodes in this process, with their own threads and a network that delivers frames at once.
+/// </summary>
 internal sealed class InProcessCluster : IDisposable
 {
     private const int Size = 3;
@@ -27,7 +29,10 @@ internal sealed class InProcessCluster : IDisposable
     {
         var cluster = new ClusterId(42);
         var initialMembers = new Configuration(
-            Enumerable.Range(1, Size).Select(id => new Member(new NodeId((uint)id), $"n{id}", $"127.0.0.1:{id}", string.Empty)));
+            Enumerable
+                .Range(1, Size)
+                .Select(id => new Member(new NodeId((uint)id), $"n{id}", $"127.0.0.1:{id}", string.Empty))
+        );
         for (int i = 0; i < Size; i++)
         {
             (IFileSystem files, string root) = disk(i);
@@ -35,10 +40,25 @@ internal sealed class InProcessCluster : IDisposable
             var id = new NodeId((uint)(i + 1));
             var identity = new NodeIdentity(cluster, id, $"n{i + 1}", BootstrapPhase.Formed, initialMembers);
             directory.WriteIdentity(identity);
-            RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions(), NodeClock.SystemMs, Microseconds);
-            var options = new NodeOptions { Cluster = cluster, Raft = new RaftOptions { Id = id, Seed = (ulong)(i + 1) } };
+            RecoveredNode recovered = NodeRecovery.Recover(
+                files,
+                directory,
+                identity,
+                new WalOptions(),
+                NodeClock.SystemMs,
+                Microseconds
+            );
+            var options = new NodeOptions
+            {
+                Cluster = cluster,
+                Raft = new RaftOptions { Id = id, Seed = (ulong)(i + 1) },
+            };
             _replicas[i] = new Node.Runtime.Replica(options, recovered.Start, new Network(this, id));
-            Supervisor supervisor = new(time: null, exception => _fatal ??= exception, (_, exception) => _fatal ??= exception);
+            Supervisor supervisor = new(
+                time: null,
+                exception => _fatal ??= exception,
+                (_, exception) => _fatal ??= exception
+            );
             _runtimes[i] = new NodeRuntime(_replicas[i], recovered.Start.Log, supervisor);
             _owned.Add(recovered.Log);
             _owned.Add(directory);
@@ -92,17 +112,26 @@ internal sealed class InProcessCluster : IDisposable
     private Node.Runtime.Replica AwaitLeader()
     {
         Node.Runtime.Replica? leader = null;
-        bool found = SpinWait.SpinUntil(() => (leader = _replicas.FirstOrDefault(replica => replica.Status.Leader == replica.Status.Id)) is not null
-            || _fatal is not null, 20_000);
-        return found && leader is not null ? leader : throw new InvalidOperationException("No leader within 20 s.", _fatal);
+        bool found = SpinWait.SpinUntil(
+            () =>
+                (leader = _replicas.FirstOrDefault(replica => replica.Status.Leader == replica.Status.Id)) is not null
+                || _fatal is not null,
+            20_000
+        );
+        return found && leader is not null
+            ? leader
+            : throw new InvalidOperationException("No leader within 20 s.", _fatal);
     }
 
     /// <summary>The network as seen by one node.</summary>
     private sealed class Network(InProcessCluster cluster, NodeId from) : IPeerTransport
     {
-        public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
-            => cluster._replicas[to.Value - 1].Receive(from, channel, Wire.Copy(frame)) is { } wrong ? throw new InvalidOperationException(wrong) : true;
+        public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) =>
+            cluster._replicas[to.Value - 1].Receive(from, channel, Wire.Copy(frame)) is { } wrong
+                ? throw new InvalidOperationException(wrong)
+                : true;
 
-        public void Follow(Configuration configuration) => throw new InvalidOperationException("Nothing changes the members here.");
+        public void Follow(Configuration configuration) =>
+            throw new InvalidOperationException("Nothing changes the members here.");
     }
 }

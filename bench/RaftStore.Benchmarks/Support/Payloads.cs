@@ -13,7 +13,9 @@ internal static class Payloads
         return bytes;
     }
 
-    /// <summary>A 24-byte key for a number, spread over the key space so that consecutive keys are not neighbours in the tree.</summary>
-    public static byte[] Key(int number)
-        => Encoding.ASCII.GetBytes($"key/{unchecked((uint)number * 2_654_435_761u):x8}/{number:d11}");
+    /// <summary>
+    /// A 24-byte key for a number, spread over the key space so that consecutive keys are not neighbours in the tree.
+    /// </summary>
+    public static byte[] Key(int number) =>
+        Encoding.ASCII.GetBytes($"key/{unchecked((uint)number * 2_654_435_761u):x8}/{number:d11}");
 }

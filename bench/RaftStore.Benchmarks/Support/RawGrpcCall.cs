@@ -6,8 +6,10 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Benchmarks.Support;
 
-/// <summary>Repeats one gRPC call on a connection of its own. A real client would add its allocations to those of the servers, so this one sends prepared
-/// HTTP/2 frames (RFC 9113).</summary>
+/// <summary>
+/// Repeats one gRPC call on a connection of its own. A real client would add its allocations to those of the servers,
+/// so this one sends prepared HTTP/2 frames (RFC 9113).
+/// </summary>
 internal sealed class RawGrpcCall : IDisposable
 {
     private const int HeaderBytes = 9;
@@ -34,19 +36,31 @@ internal sealed class RawGrpcCall : IDisposable
     {
         byte[] fields =
         [
-            .. Field(":method", "POST"), .. Field(":scheme", "http"), .. Field(":authority", node.Authority), .. Field(":path", path),
+            .. Field(":method", "POST"),
+            .. Field(":scheme", "http"),
+            .. Field(":authority", node.Authority),
+            .. Field(":path", path),
             .. Field("content-type", "application/grpc"),
         ];
-        _request = [.. Frame(Headers, EndHeaders, fields), .. Frame(Data, EndStream, [0, .. BigEndian(message.Length), .. message])];
+        _request =
+        [
+            .. Frame(Headers, EndHeaders, fields),
+            .. Frame(Data, EndStream, [0, .. BigEndian(message.Length), .. message]),
+        ];
         _dataAt = HeaderBytes + fields.Length;
         _connection = new TcpClient(node.Host, node.Port) { NoDelay = true, ReceiveTimeout = 10_000 };
         _socket = _connection.GetStream();
-        _socket.Write([.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(Settings, 0, []), .. Frame(WindowUpdate, 0, BigEndian(2_000_000_000))]);
+        _socket.Write([
+            .. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8,
+            .. Frame(Settings, 0, []),
+            .. Frame(WindowUpdate, 0, BigEndian(2_000_000_000)),
+        ]);
     }
 
     /// <summary>Connects to a node, for a method of etcd's service KV.</summary>
     public static RawGrpcCall Open<T>(Uri node, string method, T request)
-        where T : class, new() => new(node, $"/etcdserverpb.KV/{method}", EtcdMarshaller<T>.Encode(request, new ArrayBufferWriter<byte>()));
+        where T : class, new() =>
+        new(node, $"/etcdserverpb.KV/{method}", EtcdMarshaller<T>.Encode(request, new ArrayBufferWriter<byte>()));
 
     public void Send(int calls)
     {
@@ -80,7 +94,8 @@ internal sealed class RawGrpcCall : IDisposable
 
     public void Dispose() => _connection.Dispose();
 
-    private static byte[] Frame(byte type, byte flags, byte[] payload) => [.. BigEndian((payload.Length << 8) | type), flags, .. BigEndian(0), .. payload];
+    private static byte[] Frame(byte type, byte flags, byte[] payload) =>
+        [.. BigEndian((payload.Length << 8) | type), flags, .. BigEndian(0), .. payload];
 
     private static byte[] Field(string name, string value) =>
         [0, (byte)name.Length, .. Encoding.ASCII.GetBytes(name), (byte)value.Length, .. Encoding.ASCII.GetBytes(value)];

@@ -1,8 +1,8 @@
 namespace RaftStore.Backup.Bolt;
 
 /// <summary>The file format of bbolt, etcd's database: named buckets, each a B+tree of pages.</summary>
-/// <remarks>Numbers are little-endian. Content that does not fit into one page continues in overflow pages, which have no header. An element's offset is the
-/// distance from the element to its key, which the value follows.
+/// <remarks>Numbers are little-endian. Content that does not fit into one page continues in overflow pages, which have
+/// no header. An element's offset is the distance from the element to its key, which the value follows.
 /// <code>
 /// page    u64 number | u16 kind | u16 elements | u32 overflow pages | body
 /// meta    u32 magic | u32 version | u32 page size | u32 0 | the root bucket | u64 free list's page | u64 pages | u64 transaction | u64 FNV-1a
@@ -10,7 +10,8 @@ namespace RaftStore.Backup.Bolt;
 /// branch  for each element: u32 offset | u32 key's length | u64 child's page
 /// bucket  u64 root page | u64 sequence | a leaf page, if the root page is 0
 /// </code>
-/// Pages 0 and 1 are meta pages, and the one with the higher transaction counts. The root bucket holds the other buckets.</remarks>
+/// Pages 0 and 1 are meta pages, and the one with the higher transaction counts. The root bucket holds the other
+/// buckets.</remarks>
 internal static class BoltFormat
 {
     public const ushort Branch = 1;

@@ -5,14 +5,22 @@ using static RaftStore.Backup.Bolt.BoltFormat;
 
 namespace RaftStore.Backup.Bolt;
 
-/// <summary>Receives a key and its value, which are valid until it returns. It may throw <see cref="FormatException"/> to refuse them.</summary>
+/// <summary>
+/// Receives a key and its value, which are valid until it returns. It may throw <see cref="FormatException"/> to refuse
+/// them.
+/// </summary>
 internal delegate void BoltVisitor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
 
-/// <summary>Reads a file in <see cref="BoltFormat"/> that may be damaged. Keeps one path through a tree in memory, and reads no more of it than the file's
-/// length. Damage causes a <see cref="DataDirectoryException"/> with the offset. Not thread-safe.</summary>
+/// <summary>
+/// Reads a file in <see cref="BoltFormat"/> that may be damaged. Keeps one path through a tree in memory, and reads no
+/// more of it than the file's length. Damage causes a <see cref="DataDirectoryException"/> with the offset. Not
+/// thread-safe.
+/// </summary>
 internal sealed class BoltReader
 {
-    /// <summary>bbolt leaves up to four values in a leaf however large they are, and RaftStore's largest value has 16 MiB.</summary>
+    /// <summary>
+    /// bbolt leaves up to four values in a leaf however large they are, and RaftStore's largest value has 16 MiB.
+    /// </summary>
     private const int MaxNodeBytes = 128 << 20;
 
     /// <summary>A branch has at least two children, so no real tree is deeper.</summary>
@@ -43,7 +51,8 @@ internal sealed class BoltReader
         }
 
         byte[] second = ReadMeta(_pageBytes);
-        (byte[] meta, int at) = NumberAt(second, 48) > NumberAt(first, 48) ? (second, _pageBytes + HeaderBytes) : (first, HeaderBytes);
+        (byte[] meta, int at) =
+            NumberAt(second, 48) > NumberAt(first, 48) ? (second, _pageBytes + HeaderBytes) : (first, HeaderBytes);
         (_root, _pageCount) = ((NumberAt(meta, 16), at + 16), NumberAt(meta, 40));
         if (_pageCount < 0 || _pageCount > file.LengthBytes / _pageBytes)
         {
@@ -90,9 +99,11 @@ internal sealed class BoltReader
         return true;
     }
 
-    private static long NumberAt(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadInt64LittleEndian(bytes[at..]);
+    private static long NumberAt(ReadOnlySpan<byte> bytes, int at) =>
+        BinaryPrimitives.ReadInt64LittleEndian(bytes[at..]);
 
-    private static long LengthAt(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt32LittleEndian(bytes[at..]);
+    private static long LengthAt(ReadOnlySpan<byte> bytes, int at) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(bytes[at..]);
 
     private DataDirectoryException Damaged(long at, string what) => new(_path, at, $"the snapshot is damaged: {what}");
 
@@ -108,9 +119,12 @@ internal sealed class BoltReader
     {
         byte[] meta = new byte[MetaBytes];
         Read(pageAt + HeaderBytes, meta);
-        return LengthAt(meta, 0) == EmbeddedSnapshot.DatabaseMagic && LengthAt(meta, 4) == BoltFormat.Version
+        return
+            LengthAt(meta, 0) == EmbeddedSnapshot.DatabaseMagic
+            && LengthAt(meta, 4) == BoltFormat.Version
             && BinaryPrimitives.ReadUInt64LittleEndian(meta.AsSpan(ChecksumAt)) == ChecksumOf(meta)
-            ? meta : throw Damaged(pageAt + HeaderBytes, "a meta page has a wrong magic number, version or checksum");
+            ? meta
+            : throw Damaged(pageAt + HeaderBytes, "a meta page has a wrong magic number, version or checksum");
     }
 
     /// <param name="fromAt">The offset of the reference to the page.</param>
@@ -154,14 +168,18 @@ internal sealed class BoltReader
 
     private void VisitNode(ReadOnlySpan<byte> node, long at, int depth, bool holdsBuckets, BoltVisitor visitor)
     {
-        (int kind, int count) = (BinaryPrimitives.ReadUInt16LittleEndian(node[8..]), BinaryPrimitives.ReadUInt16LittleEndian(node[10..]));
+        (int kind, int count) = (
+            BinaryPrimitives.ReadUInt16LittleEndian(node[8..]),
+            BinaryPrimitives.ReadUInt16LittleEndian(node[10..])
+        );
         int tableBytes = HeaderBytes + (count * ElementBytes);
         if (kind is not (Branch or Leaf) || tableBytes > node.Length || (kind == Branch && count == 0))
         {
             throw Damaged(at + 8, $"a page claims the kind {kind} and {count} elements");
         }
 
-        // Keys and values lie in the order of their elements. Requiring that keeps a small file from yielding the same bytes many times.
+        // Keys and values lie in the order of their elements. Requiring that keeps a small file from yielding the same
+        // bytes many times.
         long end = node.Length;
         for (int element = tableBytes - ElementBytes; element >= HeaderBytes; element -= ElementBytes)
         {
@@ -171,14 +189,28 @@ internal sealed class BoltReader
                 continue;
             }
 
-            (long keyAt, long keyBytes, long valueBytes) = (element + LengthAt(node, element + 4), LengthAt(node, element + 8), LengthAt(node, element + 12));
-            if (LengthAt(node, element) != (holdsBuckets ? 1 : 0) || keyBytes == 0 || keyAt < tableBytes || keyAt + keyBytes + valueBytes > end)
+            (long keyAt, long keyBytes, long valueBytes) = (
+                element + LengthAt(node, element + 4),
+                LengthAt(node, element + 8),
+                LengthAt(node, element + 12)
+            );
+            if (
+                LengthAt(node, element) != (holdsBuckets ? 1 : 0)
+                || keyBytes == 0
+                || keyAt < tableBytes
+                || keyAt + keyBytes + valueBytes > end
+            )
             {
                 throw Damaged(at + element, "an element has a wrong kind, position or length");
             }
 
             (end, _valueAt) = (keyAt, at + keyAt + keyBytes);
-            Visit(node.Slice((int)keyAt, (int)keyBytes), node.Slice((int)(keyAt + keyBytes), (int)valueBytes), at + keyAt, visitor);
+            Visit(
+                node.Slice((int)keyAt, (int)keyBytes),
+                node.Slice((int)(keyAt + keyBytes), (int)valueBytes),
+                at + keyAt,
+                visitor
+            );
         }
     }
 

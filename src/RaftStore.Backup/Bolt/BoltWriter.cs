@@ -5,13 +5,18 @@ using static RaftStore.Backup.Bolt.BoltFormat;
 
 namespace RaftStore.Backup.Bolt;
 
-/// <summary>Streams a file in <see cref="BoltFormat"/>. Buckets and their keys must come in byte order. Keeps one leaf in memory, and the first key of each
-/// other leaf. Not thread-safe.</summary>
+/// <summary>
+/// Streams a file in <see cref="BoltFormat"/>. Buckets and their keys must come in byte order. Keeps one leaf in
+/// memory, and the first key of each other leaf. Not thread-safe.
+/// </summary>
 internal sealed class BoltWriter
 {
     private const int PageBytes = 4096;
 
-    /// <summary>A leaf is padded to whole pages, which wastes 3 percent of this size on average. bbolt splits a large leaf when it first changes it.</summary>
+    /// <summary>
+    /// A leaf is padded to whole pages, which wastes 3 percent of this size on average. bbolt splits a large leaf when
+    /// it first changes it.
+    /// </summary>
     private const int LeafBytes = 64 << 10;
 
     /// <summary>So many children with etcd's revisions as keys fit into one page.</summary>
@@ -28,7 +33,9 @@ internal sealed class BoltWriter
     private long _pages;
 
     /// <summary>Writes the meta pages, and an empty list of free pages.</summary>
-    /// <param name="pageCount">What <see cref="Complete"/> will return. To find out, first write the same keys and lengths to nowhere.</param>
+    /// <param name="pageCount">
+    /// What <see cref="Complete"/> will return. To find out, first write the same keys and lengths to nowhere.
+    /// </param>
     public BoltWriter(SnapshotSink sink, long pageCount)
     {
         _sink = sink;
@@ -55,7 +62,10 @@ internal sealed class BoltWriter
     public Span<byte> Add(scoped ReadOnlySpan<byte> key, int valueBytes)
     {
         int bytes = key.Length + valueBytes;
-        if (_elements.Count > 0 && HeaderBytes + ((_elements.Count + 1) * ElementBytes) + _content.WrittenCount + bytes > LeafBytes)
+        if (
+            _elements.Count > 0
+            && HeaderBytes + ((_elements.Count + 1) * ElementBytes) + _content.WrittenCount + bytes > LeafBytes
+        )
         {
             WriteChild(Leaf);
         }
@@ -141,7 +151,10 @@ internal sealed class BoltWriter
 
             BinaryPrimitives.WriteInt32LittleEndian(element, keyAt - elementAt);
             BinaryPrimitives.WriteInt32LittleEndian(element[4..], keyBytes);
-            (elementAt, keyAt) = (elementAt + ElementBytes, keyAt + keyBytes + (kind == Branch ? 0 : (int)valueBytesOrChild));
+            (elementAt, keyAt) = (
+                elementAt + ElementBytes,
+                keyAt + keyBytes + (kind == Branch ? 0 : (int)valueBytesOrChild)
+            );
         }
 
         _sink(table);

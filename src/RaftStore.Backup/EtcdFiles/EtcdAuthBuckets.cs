@@ -20,22 +20,44 @@ public static class EtcdAuthBuckets
     /// <summary>A warning names at most so many users or roles, so that it fits into a log line.</summary>
     private const int MaxNames = 100;
 
-    /// <summary>Says what an etcd that is restored from these users and roles will lack, and what to do about it.</summary>
+    /// <summary>
+    /// Says what an etcd that is restored from these users and roles will lack, and what to do about it.
+    /// </summary>
     /// <returns>One warning for each kind of loss; none if etcd gets everything.</returns>
     public static IReadOnlyList<string> FindLosses(AuthView auth)
     {
         List<string> warnings = [];
         AuthAccount[] users = [.. auth.Accounts.Where(account => account.IsUser)];
-        Warn(warnings, "etcd cannot check the passwords of", users.Where(user => user.HasPassword && !user.HasBcryptHash),
-            "Set them again, with fewer than 72 bytes: in RaftStore before you save, or in etcd afterwards");
-        Warn(warnings, "etcd has no tokens, and will refuse", auth.Accounts.Where(account => account.IsToken), "Give their programs a user");
-        Warn(warnings, "etcd has no issuers, and will refuse the tokens of", auth.Issuers, "Give their users a password or a certificate");
-        Warn(warnings, "etcd will have only the key permissions of the roles", auth.Roles.Where(role => role.Admin != 0 && role.Name != AuthRole.Root),
-            "In etcd, administration needs the role root");
+        Warn(
+            warnings,
+            "etcd cannot check the passwords of",
+            users.Where(user => user.HasPassword && !user.HasBcryptHash),
+            "Set them again, with fewer than 72 bytes: in RaftStore before you save, or in etcd afterwards"
+        );
+        Warn(
+            warnings,
+            "etcd has no tokens, and will refuse",
+            auth.Accounts.Where(account => account.IsToken),
+            "Give their programs a user"
+        );
+        Warn(
+            warnings,
+            "etcd has no issuers, and will refuse the tokens of",
+            auth.Issuers,
+            "Give their users a password or a certificate"
+        );
+        Warn(
+            warnings,
+            "etcd will have only the key permissions of the roles",
+            auth.Roles.Where(role => role.Admin != 0 && role.Name != AuthRole.Root),
+            "In etcd, administration needs the role root"
+        );
         if (auth.IsEnabled && !users.Any(user => user.HasBcryptHash && user.Roles.Contains(AuthRole.Root)))
         {
-            warnings.Add("no user with the role root will be able to log in to etcd with a password. Unless one has a client certificate, set such a "
-                + "password again in RaftStore (kvctl snapshot restore reads this file), and save again");
+            warnings.Add(
+                "no user with the role root will be able to log in to etcd with a password. Unless one has a client certificate, set such a "
+                    + "password again in RaftStore (kvctl snapshot restore reads this file), and save again"
+            );
         }
 
         return warnings;
@@ -50,9 +72,21 @@ public static class EtcdAuthBuckets
         foreach (AuthRole role in auth.Roles.OrderBy(role => Utf8(role.Name), KeyOrder.Instance))
         {
             ArrayBufferWriter<byte> record = new ArrayBufferWriter<byte>().With(1, Utf8(role.Name));
-            foreach (EtcdPermission granted in role.Permissions.Select(EtcdPermission.Of).OfType<EtcdPermission>().OrderBy(one => one.Key, KeyOrder.Instance))
+            foreach (
+                EtcdPermission granted in role
+                    .Permissions.Select(EtcdPermission.Of)
+                    .OfType<EtcdPermission>()
+                    .OrderBy(one => one.Key, KeyOrder.Instance)
+            )
             {
-                record.With(2, new ArrayBufferWriter<byte>().With(1, granted.Type).With(2, granted.Key.Span).With(3, granted.RangeEnd.Span).WrittenSpan);
+                record.With(
+                    2,
+                    new ArrayBufferWriter<byte>()
+                        .With(1, granted.Type)
+                        .With(2, granted.Key.Span)
+                        .With(3, granted.RangeEnd.Span)
+                        .WrittenSpan
+                );
             }
 
             bolt.Add(Utf8(role.Name), record.WrittenSpan);
@@ -60,10 +94,16 @@ public static class EtcdAuthBuckets
         }
 
         bolt.EndBucket("authRoles");
-        foreach (AuthAccount user in auth.Accounts.Where(account => account.IsUser).OrderBy(user => Utf8(user.Name), KeyOrder.Instance))
+        foreach (
+            AuthAccount user in auth
+                .Accounts.Where(account => account.IsUser)
+                .OrderBy(user => Utf8(user.Name), KeyOrder.Instance)
+        )
         {
             // No password matches an empty hash, but root can set one. etcd finds the role root by a binary search.
-            ArrayBufferWriter<byte> record = new ArrayBufferWriter<byte>().With(1, Utf8(user.Name)).With(2, Utf8(user.HasBcryptHash ? user.Secret : ""));
+            ArrayBufferWriter<byte> record = new ArrayBufferWriter<byte>()
+                .With(1, Utf8(user.Name))
+                .With(2, Utf8(user.HasBcryptHash ? user.Secret : ""));
             foreach (byte[] role in user.Roles.Distinct().Select(Utf8).Order(KeyOrder.Instance))
             {
                 record.With(3, role);
@@ -86,24 +126,48 @@ public static class EtcdAuthBuckets
         bolt.VisitBackwards("authUsers", (key, value) => ReadUser(key, value, state));
         bolt.VisitBackwards("auth", (key, value) =>
         {
-            if (key.SequenceEqual("authEnabled"u8) && (value is [0 or 1] ? value is [1] : throw new FormatException("authentication is neither on nor off")))
+            if (
+                key.SequenceEqual("authEnabled"u8)
+                && (
+                    value is [0 or 1] ? value is [1] : throw new FormatException("authentication is neither on nor off")
+                )
+            )
             {
                 state.EnableAuth();
             }
         });
-        Warn(warnings, "permissions with an empty range or an unknown type were left out of the roles", narrowed, "They allowed nothing in etcd");
-        Warn(warnings, "RaftStore cannot check the passwords of", state.Auth.Accounts.Where(user => user.Secret == AuthAccount.LockedSecret),
-            $"The file has no bcrypt hash of cost {Bcrypt.MaxCost} or less for them. Set them again with kvctl user password");
-        if (state.Auth.IsEnabled && !state.Auth.Accounts.Any(user => user.HasBcryptHash && user.Roles.Contains(AuthRole.Root)))
+        Warn(
+            warnings,
+            "permissions with an empty range or an unknown type were left out of the roles",
+            narrowed,
+            "They allowed nothing in etcd"
+        );
+        Warn(
+            warnings,
+            "RaftStore cannot check the passwords of",
+            state.Auth.Accounts.Where(user => user.Secret == AuthAccount.LockedSecret),
+            $"The file has no bcrypt hash of cost {Bcrypt.MaxCost} or less for them. Set them again with kvctl user password"
+        );
+        if (
+            state.Auth.IsEnabled
+            && !state.Auth.Accounts.Any(user => user.HasBcryptHash && user.Roles.Contains(AuthRole.Root))
+        )
         {
-            warnings.Add("no user with the role root can log in with a password. Start the node with --tls-client-ca, and use a certificate in root's name");
+            warnings.Add(
+                "no user with the role root can log in with a password. Start the node with --tls-client-ca, and use a certificate in root's name"
+            );
         }
     }
 
-    private static void ReadRole(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, StateImporter state, List<AuthRecord> narrowed)
+    private static void ReadRole(
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        StateImporter state,
+        List<AuthRecord> narrowed
+    )
     {
         (string name, List<KeyPermission?> permissions) = ("", []);
-        for (ProtobufReader role = new(value); role.Next();)
+        for (ProtobufReader role = new(value); role.Next(); )
         {
             name = role.Field == 1 ? role.Text : name;
             if (role.Field == 2)
@@ -122,7 +186,7 @@ public static class EtcdAuthBuckets
     private static EtcdPermission ReadPermission(ReadOnlySpan<byte> message)
     {
         EtcdPermission read = default;
-        for (ProtobufReader permission = new(message); permission.Next();)
+        for (ProtobufReader permission = new(message); permission.Next(); )
         {
             read = permission.Field switch
             {
@@ -139,7 +203,7 @@ public static class EtcdAuthBuckets
     private static void ReadUser(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, StateImporter state)
     {
         (string name, string hash, List<string> roles, bool hasNoPassword) = ("", "", [], false);
-        for (ProtobufReader user = new(value); user.Next();)
+        for (ProtobufReader user = new(value); user.Next(); )
         {
             name = user.Field == 1 ? user.Text : name;
             hash = user.Field == 2 ? Encoding.Latin1.GetString(user.Bytes) : hash;
@@ -148,17 +212,25 @@ public static class EtcdAuthBuckets
                 roles.Add(user.Text);
             }
 
-            for (ProtobufReader options = new(user.Field == 4 ? user.Bytes : []); options.Next();)
+            for (ProtobufReader options = new(user.Field == 4 ? user.Bytes : []); options.Next(); )
             {
                 hasNoPassword = options.Field == 1 ? options.Number != 0 : hasNoPassword;
             }
         }
 
-        state.AddUser(CheckName(key, name), hasNoPassword ? "" : Bcrypt.IsUsable(hash) ? hash : AuthAccount.LockedSecret, roles);
+        state.AddUser(
+            CheckName(key, name),
+            hasNoPassword ? ""
+                : Bcrypt.IsUsable(hash) ? hash
+                : AuthAccount.LockedSecret,
+            roles
+        );
     }
 
     private static string CheckName(ReadOnlySpan<byte> key, string name) =>
-        key.SequenceEqual(Utf8(name)) ? name : throw new FormatException("a user or a role is stored under another name");
+        key.SequenceEqual(Utf8(name))
+            ? name
+            : throw new FormatException("a user or a role is stored under another name");
 
     private static byte[] Utf8(string text) => Encoding.UTF8.GetBytes(text);
 

@@ -11,17 +11,27 @@ using RaftStore.Node.Recovery;
 
 namespace RaftStore.Backup.EtcdFiles;
 
-/// <summary>The contents of a file from <c>etcdctl snapshot save</c>, which etcd 3.4 or 3.5 or <see cref="EtcdSnapshotWriter"/> wrote. History is left
-/// out.</summary>
+/// <summary>
+/// The contents of a file from <c>etcdctl snapshot save</c>, which etcd 3.4 or 3.5 or <see cref="EtcdSnapshotWriter"/>
+/// wrote. History is left out.
+/// </summary>
 /// <param name="Facts">The revision and the keys. The state hash is empty if etcd wrote the file.</param>
 /// <param name="Origin">The cluster that wrote the file; null if etcd did.</param>
 /// <param name="Auth">The users and roles.</param>
 /// <param name="Leases">The number of leases.</param>
 /// <param name="Warnings">How the restored store differs from the etcd that wrote the file.</param>
 /// <param name="Store">The state, which the caller must dispose; null if the file was only checked.</param>
-public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, AuthView Auth, int Leases, IReadOnlyList<string> Warnings, KvStore? Store)
+public sealed record EtcdSnapshot(
+    KvSnapshotInfo Facts,
+    BackupFile? Origin,
+    AuthView Auth,
+    int Leases,
+    IReadOnlyList<string> Warnings,
+    KvStore? Store
+)
 {
-    private const string AnnexIgnored = "RaftStore wrote this file, but its own part is ignored, because the file was cut short or etcd has used it. Tokens, "
+    private const string AnnexIgnored =
+        "RaftStore wrote this file, but its own part is ignored, because the file was cut short or etcd has used it. Tokens, "
         + "administrative permissions, settings, quotas, locks, times, authors and passwords that etcd cannot check are lost. Use an intact copy if you can";
 
     /// <summary>True if <see cref="Read"/> is the reader for a file. False for RaftStore's own snapshots.</summary>
@@ -30,23 +40,42 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
     public static bool Recognizes(IFileSystem files, string path)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
-        return EmbeddedSnapshot.IsIn(files, path) || HasMagic(file, BoltFormat.HeaderBytes, EmbeddedSnapshot.DatabaseMagic);
+        return EmbeddedSnapshot.IsIn(files, path)
+            || HasMagic(file, BoltFormat.HeaderBytes, EmbeddedSnapshot.DatabaseMagic);
     }
 
-    /// <summary>Checks and reads a file, a page at a time. Free pages and buckets about etcd's members are covered only by the SHA-256.</summary>
+    /// <summary>
+    /// Checks and reads a file, a page at a time. Free pages and buckets about etcd's members are covered only by the
+    /// SHA-256.
+    /// </summary>
     /// <param name="checksOnly">True to build no store, and to keep no values in memory.</param>
-    /// <param name="skipsHash">True to accept a file whose SHA-256 is wrong or missing, such as a copy of <c>member/snap/db</c>.</param>
-    /// <param name="progress">Receives the length of each piece that was read. The hash and the keys each take a pass over the file.</param>
-    /// <exception cref="DataDirectoryException">The file is damaged, or holds what RaftStore cannot hold. The exception has the offset.</exception>
+    /// <param name="skipsHash">
+    /// True to accept a file whose SHA-256 is wrong or missing, such as a copy of <c>member/snap/db</c>.
+    /// </param>
+    /// <param name="progress">
+    /// Receives the length of each piece that was read. The hash and the keys each take a pass over the file.
+    /// </param>
+    /// <exception cref="DataDirectoryException">
+    /// The file is damaged, or holds what RaftStore cannot hold. The exception has the offset.
+    /// </exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
-    public static EtcdSnapshot Read(IFileSystem files, string path, bool checksOnly, bool skipsHash, Action<int>? progress = null)
+    public static EtcdSnapshot Read(
+        IFileSystem files,
+        string path,
+        bool checksOnly,
+        bool skipsHash,
+        Action<int>? progress = null
+    )
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
         BoltReader bolt = new(file, path, progress);
         if (!skipsHash && !EmbeddedSnapshot.HasHash(file))
         {
-            throw new DataDirectoryException(path, file.LengthBytes,
-                "the snapshot does not end with its SHA-256, so it may be incomplete. If it is a copy of etcd's member/snap/db, add --skip-hash-check");
+            throw new DataDirectoryException(
+                path,
+                file.LengthBytes,
+                "the snapshot does not end with its SHA-256, so it may be incomplete. If it is a copy of etcd's member/snap/db, add --skip-hash-check"
+            );
         }
 
         using SnapshotFileReader? annex = OpenEmbedded(files, path);
@@ -54,7 +83,11 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
         {
             EtcdSnapshot read = ReadBuckets(bolt, annex, path, checksOnly);
             return annex is null && HasMagic(file, bolt.EndBytes, SnapshotFormat.HeaderMagic)
-                ? read with { Warnings = [AnnexIgnored, .. read.Warnings] } : read;
+                ? read with
+                {
+                    Warnings = [AnnexIgnored, .. read.Warnings],
+                }
+                : read;
         }
 
         // The hash cannot say where the damage is, but the pages may.
@@ -68,12 +101,18 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
             throw new DataDirectoryException(path, damaged.OffsetBytes, $"{Mismatch}, and {damaged.Finding}");
         }
 
-        throw new DataDirectoryException(path, file.LengthBytes - SnapshotFormat.HashBytes, $"the snapshot is damaged: {Mismatch}");
+        throw new DataDirectoryException(
+            path,
+            file.LengthBytes - SnapshotFormat.HashBytes,
+            $"the snapshot is damaged: {Mismatch}"
+        );
     }
 
     /// <summary>A file that etcd has used has lost its hash, so a stale annex is never found.</summary>
     private static SnapshotFileReader? OpenEmbedded(IFileSystem files, string path) =>
-        EmbeddedSnapshot.IsIn(files, path) ? SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path) : null;
+        EmbeddedSnapshot.IsIn(files, path)
+            ? SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path)
+            : null;
 
     private static bool HasMagic(IFile file, long at, uint magic)
     {
@@ -100,17 +139,23 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
             KeyBucket keys = new(state);
             if (!bolt.VisitBackwards("key", keys.Add) || !bolt.VisitBackwards("meta", keys.NoteCompaction))
             {
-                throw new FormatException("it is a bbolt database, but not etcd's: the bucket 'key' or 'meta' is missing");
+                throw new FormatException(
+                    "it is a bbolt database, but not etcd's: the bucket 'key' or 'meta' is missing"
+                );
             }
 
             if (keys.Orphans > 0)
             {
-                warnings.Add($"keys whose lease is missing from the file: {keys.Orphans}. As in etcd, they will not expire");
+                warnings.Add(
+                    $"keys whose lease is missing from the file: {keys.Orphans}. As in etcd, they will not expire"
+                );
             }
 
             if (annex is null && keys.LargestValueBytes > KvLimits.Default.MaxValueBytes)
             {
-                warnings.Add($"a value has {keys.LargestValueBytes} bytes. To write it again, raise the setting valueBytesMax");
+                warnings.Add(
+                    $"a value has {keys.LargestValueBytes} bytes. To write it again, raise the setting valueBytesMax"
+                );
             }
 
             (KvStore? store, KvSnapshotInfo facts) = state.Complete(keys.Revision);
@@ -126,7 +171,7 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
     private static void ReadLease(ReadOnlySpan<byte> value, StateImporter state)
     {
         (long id, long seconds) = (0, 0);
-        for (ProtobufReader lease = new(value); lease.Next();)
+        for (ProtobufReader lease = new(value); lease.Next(); )
         {
             (id, seconds) = (lease.Field == 1 ? lease.Number : id, lease.Field == 2 ? lease.Number : seconds);
         }
@@ -135,14 +180,20 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
         state.AddLease(id, Math.Clamp(seconds, KvLease.MinTtlMs / 1000, KvLease.MaxTtlMs / 1000) * 1000);
     }
 
-    /// <summary>Reads etcd's history from the newest change to the oldest, so that the first record of each key decides.</summary>
+    /// <summary>
+    /// Reads etcd's history from the newest change to the oldest, so that the first record of each key decides.
+    /// </summary>
     private sealed class KeyBucket(StateImporter state)
     {
-        /// <summary>Deleted keys, a character for each byte. There are at most as many as the file has tombstones.</summary>
+        /// <summary>
+        /// Deleted keys, a character for each byte. There are at most as many as the file has tombstones.
+        /// </summary>
         private readonly HashSet<string> _deleted = [];
         private readonly ArrayBufferWriter<byte> _keyAndValue = new();
 
-        /// <summary>The store's revision: that of the newest record, or of the compaction, which may have removed that record.</summary>
+        /// <summary>
+        /// The store's revision: that of the newest record, or of the compaction, which may have removed that record.
+        /// </summary>
         public long Revision { get; private set; } = 1;
 
         public long Orphans { get; private set; }
@@ -167,9 +218,10 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
                 return;
             }
 
-            ReadOnlySpan<byte> key = [], value = [];
+            ReadOnlySpan<byte> key = [],
+                value = [];
             (long created, long modified, long version, long lease) = (0, 0, 0, 0);
-            for (ProtobufReader item = new(record); item.Next();)
+            for (ProtobufReader item = new(record); item.Next(); )
             {
                 key = item.Field == 1 ? item.Bytes : key;
                 created = item.Field == 2 ? item.Number : created;
@@ -202,9 +254,14 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
 
         private long NoteRevision(ReadOnlySpan<byte> change)
         {
-            long revision = change.Length == EtcdSnapshotWriter.RevisionKeyBytes && change[sizeof(long)] == '_'
-                ? BinaryPrimitives.ReadInt64BigEndian(change) : -1;
-            Revision = revision >= 0 ? Math.Max(Revision, revision) : throw new FormatException("a record has no valid revision");
+            long revision =
+                change.Length == EtcdSnapshotWriter.RevisionKeyBytes && change[sizeof(long)] == '_'
+                    ? BinaryPrimitives.ReadInt64BigEndian(change)
+                    : -1;
+            Revision =
+                revision >= 0
+                    ? Math.Max(Revision, revision)
+                    : throw new FormatException("a record has no valid revision");
             return revision;
         }
     }

@@ -13,8 +13,10 @@ using RaftStore.Node.Supervision;
 
 namespace RaftStore.Backup.EtcdFiles;
 
-/// <summary>Writes the file that <c>etcdctl snapshot save</c> expects: etcd's database, compacted at the store's revision. A <see cref="StateAnnex"/> follows
-/// as an <see cref="EmbeddedSnapshot"/> (ADR 24).</summary>
+/// <summary>
+/// Writes the file that <c>etcdctl snapshot save</c> expects: etcd's database, compacted at the store's revision. A
+/// <see cref="StateAnnex"/> follows as an <see cref="EmbeddedSnapshot"/> (ADR 24).
+/// </summary>
 /// <remarks>etcd's numbers are big-endian, and numbered fields are protobuf. See also <see cref="EtcdAuthBuckets"/>.
 /// <code>
 /// key    i64 revision, "_", i64 position, and "t" for a tombstone: 1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6 lease
@@ -30,10 +32,20 @@ public static class EtcdSnapshotWriter
     private const int PieceBytes = 256 << 10;
 
     /// <summary>Streams the file. Hashing takes about as long as all the rest, so a second thread does it.</summary>
-    /// <param name="send">Receives the next piece, which is valid until its task ends. A piece with a large value may be as large as that value.</param>
-    /// <exception cref="KvInvariantException">The state in memory does not match its hash. The file stays incomplete.</exception>
+    /// <param name="send">
+    /// Receives the next piece, which is valid until its task ends. A piece with a large value may be as large as that
+    /// value.
+    /// </param>
+    /// <exception cref="KvInvariantException">
+    /// The state in memory does not match its hash. The file stays incomplete.
+    /// </exception>
     /// <exception cref="RevisionCompactedException">The state's reader has expired.</exception>
-    public static async Task WriteAsync(CapturedState captured, ClusterId cluster, Func<ReadOnlyMemory<byte>, Task> send, CancellationToken cancellationToken)
+    public static async Task WriteAsync(
+        CapturedState captured,
+        ClusterId cluster,
+        Func<ReadOnlyMemory<byte>, Task> send,
+        CancellationToken cancellationToken
+    )
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         (ArrayBufferWriter<byte> piece, ArrayBufferWriter<byte> spare) = (new(), new());
@@ -41,7 +53,7 @@ public static class EtcdSnapshotWriter
         Task hashing = Task.CompletedTask;
         try
         {
-            for (bool hasMore = true; hasMore;)
+            for (bool hasMore = true; hasMore; )
             {
                 // The caller, and a continuation after sending, may be on a thread that serves sockets.
                 await Task.Yield();
@@ -72,7 +84,9 @@ public static class EtcdSnapshotWriter
 
         // The file begins with its number of pages, so count them first. That reads no values.
         BoltWriter counted = new(_ => { }, pageCount: 0);
-        foreach (object? step in state.Prepare().Concat(WriteBuckets(counted, captured.Reader, state, withValues: false)))
+        foreach (
+            object? step in state.Prepare().Concat(WriteBuckets(counted, captured.Reader, state, withValues: false))
+        )
         {
             yield return step;
         }
@@ -94,7 +108,12 @@ public static class EtcdSnapshotWriter
         sink(EmbeddedSnapshot.PaddingAfter(annex.LengthBytes));
     }
 
-    private static IEnumerable<object?> WriteBuckets(BoltWriter bolt, KvReader reader, StateExporter state, bool withValues)
+    private static IEnumerable<object?> WriteBuckets(
+        BoltWriter bolt,
+        KvReader reader,
+        StateExporter state,
+        bool withValues
+    )
     {
         (long revision, long position) = (0, 0);
         ItemVisitor addKey = (in KvItemSpan item) =>
@@ -104,7 +123,11 @@ public static class EtcdSnapshotWriter
             return true;
         };
         KvView view = reader.View;
-        foreach (object? step in EtcdAuthBuckets.Write(bolt, view.Table<AuthView>()).Concat(withValues ? state.VisitValues(addKey) : state.VisitKeys(addKey)))
+        foreach (
+            object? step in EtcdAuthBuckets
+                .Write(bolt, view.Table<AuthView>())
+                .Concat(withValues ? state.VisitValues(addKey) : state.VisitKeys(addKey))
+        )
         {
             yield return step;
         }
@@ -123,7 +146,9 @@ public static class EtcdSnapshotWriter
         {
             long seconds = (lease.TtlMs + 999) / 1000;
             BinaryPrimitives.WriteInt64BigEndian(key, lease.Id);
-            bolt.Add(key.AsSpan(0, sizeof(long)), Protobuf.SizeOfNumber(lease.Id) + Protobuf.SizeOfNumber(seconds)).Write(1, lease.Id).Write(2, seconds);
+            bolt.Add(key.AsSpan(0, sizeof(long)), Protobuf.SizeOfNumber(lease.Id) + Protobuf.SizeOfNumber(seconds))
+                .Write(1, lease.Id)
+                .Write(2, seconds);
             yield return null;
         }
 
@@ -135,14 +160,20 @@ public static class EtcdSnapshotWriter
 
     private static void AddKey(BoltWriter bolt, in KvItemSpan item, long position, bool withValue)
     {
-        Span<byte> record = bolt.Add(RevisionKey(stackalloc byte[RevisionKeyBytes], item.ModRevision, position), Protobuf.SizeOfKeyValue(item));
+        Span<byte> record = bolt.Add(
+            RevisionKey(stackalloc byte[RevisionKeyBytes], item.ModRevision, position),
+            Protobuf.SizeOfKeyValue(item)
+        );
         if (withValue)
         {
             record.WriteKeyValue(item);
         }
     }
 
-    /// <summary>etcd's tools take the revision from the last record. If the store's last revision left no key, delete one that does not exist.</summary>
+    /// <summary>
+    /// etcd's tools take the revision from the last record. If the store's last revision left no key, delete one that
+    /// does not exist.
+    /// </summary>
     private static void AddTombstone(BoltWriter bolt, KvReader reader)
     {
         byte[] key = "\0revision"u8.ToArray();
@@ -151,7 +182,11 @@ public static class EtcdSnapshotWriter
             key = Encoding.ASCII.GetBytes(FormattableString.Invariant($"\0revision{taken}"));
         }
 
-        bolt.Add([.. RevisionKey(new byte[RevisionKeyBytes], reader.View.Revision, position: 0), (byte)'t'], Protobuf.SizeOfBytes(key.Length)).Write(1, key);
+        bolt.Add(
+                [.. RevisionKey(new byte[RevisionKeyBytes], reader.View.Revision, position: 0), (byte)'t'],
+                Protobuf.SizeOfBytes(key.Length)
+            )
+            .Write(1, key);
     }
 
     private static Span<byte> RevisionKey(Span<byte> key, long revision, long position)

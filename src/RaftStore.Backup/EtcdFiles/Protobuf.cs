@@ -7,30 +7,44 @@ using RaftStore.Node.Codec;
 
 namespace RaftStore.Backup.EtcdFiles;
 
-/// <summary>Writes protobuf fields with numbers below 16. A serializer would need an object for each key, and could not give its length beforehand.</summary>
+/// <summary>
+/// Writes protobuf fields with numbers below 16. A serializer would need an object for each key, and could not give its
+/// length beforehand.
+/// </summary>
 public static class Protobuf
 {
     /// <summary>The length of a field with a number. Zero takes no space.</summary>
-    public static int SizeOfNumber(long number) => number == 0 ? 0 : 2 + (BitOperations.Log2(unchecked((ulong)number)) / 7);
+    public static int SizeOfNumber(long number) =>
+        number == 0 ? 0 : 2 + (BitOperations.Log2(unchecked((ulong)number)) / 7);
 
     /// <summary>The length of a field with so many bytes. Empty fields take no space.</summary>
     public static int SizeOfBytes(int length) => SizeOfNumber(length) + length;
 
     /// <summary>The length of etcd's message <c>KeyValue</c>.</summary>
-    public static int SizeOfKeyValue(in KvItemSpan item) => SizeOfBytes(item.Key.Length) + SizeOfNumber(item.CreateRevision) + SizeOfNumber(item.ModRevision)
-        + SizeOfNumber(item.Version) + SizeOfBytes(item.ValueLength) + SizeOfNumber(item.Lease);
+    public static int SizeOfKeyValue(in KvItemSpan item) =>
+        SizeOfBytes(item.Key.Length)
+        + SizeOfNumber(item.CreateRevision)
+        + SizeOfNumber(item.ModRevision)
+        + SizeOfNumber(item.Version)
+        + SizeOfBytes(item.ValueLength)
+        + SizeOfNumber(item.Lease);
 
     /// <summary>Writes etcd's message <c>KeyValue</c>.</summary>
     public static void WriteKeyValue(this Span<byte> target, in KvItemSpan item)
     {
-        target = target.Write(1, item.Key).Write(2, item.CreateRevision).Write(3, item.ModRevision).Write(4, item.Version);
+        target = target
+            .Write(1, item.Key)
+            .Write(2, item.CreateRevision)
+            .Write(3, item.ModRevision)
+            .Write(4, item.Version);
         target = item.ValueLength == 0 ? target : target.WriteLength(5, item.ValueLength);
         item.CopyValueTo(target);
         target[item.ValueLength..].Write(6, item.Lease);
     }
 
     /// <summary>Writes a field, and returns the space after it.</summary>
-    public static Span<byte> Write(this Span<byte> target, int field, long number) => number == 0 ? target : WriteTagged(target, field << 3, number);
+    public static Span<byte> Write(this Span<byte> target, int field, long number) =>
+        number == 0 ? target : WriteTagged(target, field << 3, number);
 
     /// <inheritdoc cref="Write(Span{byte}, int, long)"/>
     public static Span<byte> Write(this Span<byte> target, int field, scoped ReadOnlySpan<byte> bytes)
@@ -41,7 +55,8 @@ public static class Protobuf
     }
 
     /// <summary>Begins a field with so many bytes, even with none, and returns the space for them.</summary>
-    public static Span<byte> WriteLength(this Span<byte> target, int field, long length) => WriteTagged(target, (field << 3) | 2, length);
+    public static Span<byte> WriteLength(this Span<byte> target, int field, long length) =>
+        WriteTagged(target, (field << 3) | 2, length);
 
     /// <summary>Appends a field.</summary>
     public static ArrayBufferWriter<byte> With(this ArrayBufferWriter<byte> message, int field, long number)
@@ -52,7 +67,11 @@ public static class Protobuf
     }
 
     /// <inheritdoc cref="With(ArrayBufferWriter{byte}, int, long)"/>
-    public static ArrayBufferWriter<byte> With(this ArrayBufferWriter<byte> message, int field, ReadOnlySpan<byte> bytes)
+    public static ArrayBufferWriter<byte> With(
+        this ArrayBufferWriter<byte> message,
+        int field,
+        ReadOnlySpan<byte> bytes
+    )
     {
         message.GetSpan(SizeOfBytes(bytes.Length)).Write(field, bytes);
         message.Advance(SizeOfBytes(bytes.Length));
@@ -74,7 +93,10 @@ public static class Protobuf
     }
 }
 
-/// <summary>Reads the fields of a protobuf message without copying them. Every member throws <see cref="FormatException"/> for malformed input.</summary>
+/// <summary>
+/// Reads the fields of a protobuf message without copying them. Every member throws <see cref="FormatException"/> for
+/// malformed input.
+/// </summary>
 internal ref struct ProtobufReader(ReadOnlySpan<byte> message)
 {
     private ReadOnlySpan<byte> _rest = message;
@@ -89,7 +111,8 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> message)
 
     public readonly ReadOnlySpan<byte> Bytes => _isNumber ? throw Malformed() : _bytes;
 
-    public readonly string Text => Utf8.IsValid(Bytes) ? Encoding.UTF8.GetString(Bytes) : throw new FormatException("a name is not valid UTF-8");
+    public readonly string Text =>
+        Utf8.IsValid(Bytes) ? Encoding.UTF8.GetString(Bytes) : throw new FormatException("a name is not valid UTF-8");
 
     /// <summary>Moves to the next field.</summary>
     /// <returns>False at the end.</returns>
@@ -115,5 +138,6 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> message)
 
     private static FormatException Malformed() => new("a record is not valid protobuf");
 
-    private long ReadVarint() => ProtobufMessages.TryReadNumber(ref _rest, out ulong number) ? unchecked((long)number) : throw Malformed();
+    private long ReadVarint() =>
+        ProtobufMessages.TryReadNumber(ref _rest, out ulong number) ? unchecked((long)number) : throw Malformed();
 }

@@ -2,7 +2,10 @@ using System.Text.Json;
 
 namespace RaftStore.Client;
 
-/// <summary>The replicated settings of a cluster, in the server's order. A newer server may return settings that this client does not know.</summary>
+/// <summary>
+/// The replicated settings of a cluster, in the server's order. A newer server may return settings that this client
+/// does not know.
+/// </summary>
 public sealed class ClusterSettings
 {
     private readonly List<KeyValuePair<string, string>> _all;
@@ -16,12 +19,21 @@ public sealed class ClusterSettings
     public string? this[string name] => _all.Find(setting => setting.Key == name).Value;
 
     internal static ClusterSettings Read(ApiResponse response) =>
-        new([.. response.Read(ApiJson.Default.Settings).Select(setting => KeyValuePair.Create(setting.Key, setting.Value.ToString()))]);
+        new([
+            .. response
+                .Read(ApiJson.Default.Settings)
+                .Select(setting => KeyValuePair.Create(setting.Key, setting.Value.ToString())),
+        ]);
 
-    /// <summary>Converts the values to JSON. A value that has only digits becomes a number; any other value becomes a string.</summary>
-    internal static Dictionary<string, JsonElement> ToJson(IReadOnlyDictionary<string, string> changes) => changes.ToDictionary(
-        change => change.Key,
-        change => Digits.TryParse(change.Value, out long number)
-            ? JsonSerializer.SerializeToElement(number, ApiJson.Default.Int64)
-            : JsonSerializer.SerializeToElement(change.Value, ApiJson.Default.String));
+    /// <summary>
+    /// Converts the values to JSON. A value that has only digits becomes a number; any other value becomes a string.
+    /// </summary>
+    internal static Dictionary<string, JsonElement> ToJson(IReadOnlyDictionary<string, string> changes) =>
+        changes.ToDictionary(
+            change => change.Key,
+            change =>
+                Digits.TryParse(change.Value, out long number)
+                    ? JsonSerializer.SerializeToElement(number, ApiJson.Default.Int64)
+                    : JsonSerializer.SerializeToElement(change.Value, ApiJson.Default.String)
+        );
 }

@@ -1,8 +1,10 @@
 namespace RaftStore.Client;
 
 /// <summary>Injects faults into nodes that run with <c>--enable-fault-injection</c>. Thread-safe.</summary>
-/// <remarks>Every call targets one node, and throws <see cref="RaftStoreException"/> if that node does not respond or refuses. Status 404 means that fault
-/// injection is off. Faults last until <see cref="HealAsync"/> or a restart of the node.</remarks>
+/// <remarks>
+/// Every call targets one node, and throws <see cref="RaftStoreException"/> if that node does not respond or refuses.
+/// Status 404 means that fault injection is off. Faults last until <see cref="HealAsync"/> or a restart of the node.
+/// </remarks>
 public sealed class FaultsClient
 {
     private const string FaultsTarget = "/v1/faults";
@@ -13,26 +15,51 @@ public sealed class FaultsClient
 
     /// <summary>Reads the faults of a node.</summary>
     public Task<NodeFaults> GetAsync(Uri node, CancellationToken cancellationToken = default) =>
-        SendAsync(new ApiRequest { Method = HttpMethod.Get, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
+        SendAsync(
+            new ApiRequest
+            {
+                Method = HttpMethod.Get,
+                Target = FaultsTarget,
+                OnlyEndpoint = node,
+            },
+            cancellationToken
+        );
 
     /// <summary>Changes the faults of a node.</summary>
     /// <returns>All faults that are now active on the node.</returns>
     public Task<NodeFaults> ChangeAsync(Uri node, FaultChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        FaultsRequest body = new(StallLogMs: change.StallLogMs, TickFactor: change.TickFactor, Reset: change.Reset.Count > 0 ? change.Reset : null);
+        FaultsRequest body = new(
+            StallLogMs: change.StallLogMs,
+            TickFactor: change.TickFactor,
+            Reset: change.Reset.Count > 0 ? change.Reset : null
+        );
         if (change.To.Count + change.From.Count > 0)
         {
             body = body with { To = change.To, From = change.From, Drop = change.Drop, DelayMs = change.DelayMs };
         }
 
-        ApiRequest call = new() { Method = HttpMethod.Post, Target = FaultsTarget, OnlyEndpoint = node };
+        ApiRequest call = new()
+        {
+            Method = HttpMethod.Post,
+            Target = FaultsTarget,
+            OnlyEndpoint = node,
+        };
         return SendAsync(call.WithJson(body, ApiJson.Default.FaultsRequest), cancellationToken);
     }
 
     /// <summary>Ends all faults of a node.</summary>
     public Task<NodeFaults> HealAsync(Uri node, CancellationToken cancellationToken = default) =>
-        SendAsync(new ApiRequest { Method = HttpMethod.Delete, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
+        SendAsync(
+            new ApiRequest
+            {
+                Method = HttpMethod.Delete,
+                Target = FaultsTarget,
+                OnlyEndpoint = node,
+            },
+            cancellationToken
+        );
 
     // Fault requests are idempotent, so they are sent as reads, which can always be retried.
     private Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
@@ -48,11 +75,15 @@ public sealed class FaultChange
     /// <summary>The fault applies to messages from these members to this node.</summary>
     public IReadOnlyList<string> From { get; init; } = [];
 
-    /// <summary>Whether to drop the messages sent to the members in <c>To</c>, and those received from the members in <c>From</c>. To restore normal delivery,
-    /// set <c>Drop</c> to false and specify no delay.</summary>
+    /// <summary>
+    /// Whether to drop the messages sent to the members in <c>To</c>, and those received from the members in
+    /// <c>From</c>. To restore normal delivery, set <c>Drop</c> to false and specify no delay.
+    /// </summary>
     public bool Drop { get; init; }
 
-    /// <summary>The delay of the messages that <c>To</c> and <c>From</c> select, in milliseconds; at most 60,000.</summary>
+    /// <summary>
+    /// The delay of the messages that <c>To</c> and <c>From</c> select, in milliseconds; at most 60,000.
+    /// </summary>
     public int DelayMs { get; init; }
 
     /// <summary>The members whose connections the node closes once. Both sides then reconnect.</summary>

@@ -6,16 +6,25 @@ internal static class SnapshotDownload
     private const int BufferBytes = 256 << 10;
 
     /// <summary>Writes the snapshot to a stream.</summary>
-    /// <exception cref="RaftStoreException">No node sent a snapshot in time, or the download failed midway and the stream holds a partial snapshot.</exception>
+    /// <exception cref="RaftStoreException">
+    /// No node sent a snapshot in time, or the download failed midway and the stream holds a partial snapshot.
+    /// </exception>
     public static async Task<SnapshotResult> RunAsync(
-        RequestRunner runner, ApiRequest request, Stream stream, IProgress<long>? progress, CancellationToken caller)
+        RequestRunner runner,
+        ApiRequest request,
+        Stream stream,
+        IProgress<long>? progress,
+        CancellationToken caller
+    )
     {
-        ApiResponse head = await runner.RunAsync(request with { Stream = StreamKind.Snapshot }, caller).ConfigureAwait(false);
+        ApiResponse head = await runner
+            .RunAsync(request with { Stream = StreamKind.Snapshot }, caller)
+            .ConfigureAwait(false);
         using ResponseStream content = head.Stream ?? throw head.ToException();
         long revision = head.Revision;
         byte[] buffer = new byte[BufferBytes];
         long lengthBytes = 0;
-        for (int count; (count = await ReadAsync().ConfigureAwait(false)) > 0;)
+        for (int count; (count = await ReadAsync().ConfigureAwait(false)) > 0; )
         {
             await stream.WriteAsync(buffer.AsMemory(0, count), caller).ConfigureAwait(false);
             lengthBytes += count;
@@ -24,7 +33,8 @@ internal static class SnapshotDownload
 
         return new SnapshotResult(revision, lengthBytes, head.Header("RaftStore-Node"));
 
-        // I/O errors from the response are wrapped in a RaftStoreException. Errors from the caller's stream pass through unchanged.
+        // I/O errors from the response are wrapped in a RaftStoreException. Errors from the caller's stream pass
+        // through unchanged.
         async ValueTask<int> ReadAsync()
         {
             try
@@ -38,7 +48,11 @@ internal static class SnapshotDownload
                     ? (RaftStoreErrorCode.Timeout, $"sent nothing for {content.IdleTimeout.TotalSeconds:0.#} s")
                     : (RaftStoreErrorCode.Unreachable, "closed the connection");
                 string message = $"{head.Endpoint.Authority} {what} after {lengthBytes} bytes of the snapshot";
-                throw new RaftStoreException(code, WriteOutcome.NotApplied, message, e.InnerException ?? e) { Detail = what, Endpoint = head.Endpoint };
+                throw new RaftStoreException(code, WriteOutcome.NotApplied, message, e.InnerException ?? e)
+                {
+                    Detail = what,
+                    Endpoint = head.Endpoint,
+                };
             }
         }
     }

@@ -2,19 +2,39 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Client;
 
-/// <summary>Parses connection strings; see <see cref="RaftStoreClientOptions.ApplyConnectionString"/>. Error messages never include text that may be a
-/// secret.</summary>
+/// <summary>
+/// Parses connection strings; see <see cref="RaftStoreClientOptions.ApplyConnectionString"/>. Error messages never
+/// include text that may be a secret.
+/// </summary>
 internal static partial class ConnectionString
 {
     private const int DefaultPort = 7400;
 
     private static readonly string[] Names =
     [
-        "Endpoints", "User", "Password", "Token", "Tls", "CaFile", "CertificateFile", "KeyFile", "ClusterId", "DiscoverMembers", "ExactlyOnce", "UseHttp2",
-        "Timeout", "AttemptTimeout", "ConnectTimeout", "Zone", "PasswordFile", "TokenFile",
+        "Endpoints",
+        "User",
+        "Password",
+        "Token",
+        "Tls",
+        "CaFile",
+        "CertificateFile",
+        "KeyFile",
+        "ClusterId",
+        "DiscoverMembers",
+        "ExactlyOnce",
+        "UseHttp2",
+        "Timeout",
+        "AttemptTimeout",
+        "ConnectTimeout",
+        "Zone",
+        "PasswordFile",
+        "TokenFile",
     ];
 
-    /// <summary>The options that take their text as it is, both in a connection string and in a host's configuration.</summary>
+    /// <summary>
+    /// The options that take their text as it is, both in a connection string and in a host's configuration.
+    /// </summary>
     public static readonly Dictionary<string, Action<RaftStoreClientOptions, string>> TextSetters = new()
     {
         ["User"] = (options, text) => options.User = text,
@@ -31,7 +51,9 @@ internal static partial class ConnectionString
 
     public static void Apply(string text, RaftStoreClientOptions options)
     {
-        Dictionary<string, string> parts = string.IsNullOrWhiteSpace(text) ? throw Invalid("is empty. Use http://HOST:PORT,http://HOST:PORT") : Split(text);
+        Dictionary<string, string> parts = string.IsNullOrWhiteSpace(text)
+            ? throw Invalid("is empty. Use http://HOST:PORT,http://HOST:PORT")
+            : Split(text);
         foreach ((string name, string value) in parts)
         {
             TextSetters.GetValueOrDefault(name)?.Invoke(options, value);
@@ -47,8 +69,12 @@ internal static partial class ConnectionString
         if (parts.TryGetValue("Endpoints", out string? endpoints))
         {
             string scheme = isTls ?? (options.CaFile ?? options.CertificateFile) is not null ? "https" : "http";
-            options.Endpoints = [.. endpoints.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-                .Select(endpoint => ParseEndpoint(endpoint, scheme))];
+            options.Endpoints =
+            [
+                .. endpoints
+                    .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                    .Select(endpoint => ParseEndpoint(endpoint, scheme)),
+            ];
         }
 
         if (isTls is { } wanted && options.Endpoints.Any(endpoint => endpoint.Scheme == Uri.UriSchemeHttps != wanted))
@@ -56,16 +82,20 @@ internal static partial class ConnectionString
             throw Invalid("has a value for Tls that contradicts the scheme of an endpoint");
         }
 
-        bool? Flag(string name) => !parts.TryGetValue(name, out string? value) ? null
-            : bool.TryParse(value, out bool flag) ? flag : throw Invalid($"has a bad value for {name}. Use true or false");
+        bool? Flag(string name) =>
+            !parts.TryGetValue(name, out string? value) ? null
+            : bool.TryParse(value, out bool flag) ? flag
+            : throw Invalid($"has a bad value for {name}. Use true or false");
 
-        TimeSpan? Time(string name) => !parts.TryGetValue(name, out string? value) ? null
+        TimeSpan? Time(string name) =>
+            !parts.TryGetValue(name, out string? value) ? null
             : ApiDuration.TryParse(value, out long ms) ? TimeSpan.FromMilliseconds(ms)
             : throw Invalid($"has a bad value for {name}. Use a whole number with ms, s, m or h, such as 10s");
     }
 
     /// <summary>Quotes an endpoint for a message, unless it may contain credentials.</summary>
-    public static string Show(string endpoint) => endpoint.AsSpan().IndexOfAny('@', '=') < 0 ? $"'{endpoint}'" : "an address with '@' or '='";
+    public static string Show(string endpoint) =>
+        endpoint.AsSpan().IndexOfAny('@', '=') < 0 ? $"'{endpoint}'" : "an address with '@' or '='";
 
     private static Dictionary<string, string> Split(string text)
     {
@@ -74,16 +104,26 @@ internal static partial class ConnectionString
         int number = 0;
         foreach (Match part in Part().Matches(text).Where(part => part.Value.Trim().TrimEnd(';').Length > 0))
         {
-            string given = part.Groups["name"].Success ? part.Groups["name"].Value : number == 0 ? "Endpoints" : "";
+            string given =
+                part.Groups["name"].Success ? part.Groups["name"].Value
+                : number == 0 ? "Endpoints"
+                : "";
             number++;
 
-            // An error message must not quote the text after an unquoted secret. If the secret contains a semicolon, the text after the semicolon is still part
-            // of the secret.
-            string name = Array.Find(Names, known => known.Equals(given, StringComparison.OrdinalIgnoreCase)) ?? throw Invalid(
-                followsSecret ? $"has an unknown name in part {number}. If a password contains a semicolon, put it in quotes"
-                : given.Length == 0 ? $"has no Name= in part {number}" : $"has the unknown name '{given}'. Use {string.Join(", ", Names)}");
+            // An error message must not quote the text after an unquoted secret. If the secret contains a semicolon,
+            // the text after the semicolon is still part of the secret.
+            string name = Array.Find(Names, known => known.Equals(given, StringComparison.OrdinalIgnoreCase))
+                ?? throw Invalid(
+                    followsSecret
+                        ? $"has an unknown name in part {number}. If a password contains a semicolon, put it in quotes"
+                    : given.Length == 0 ? $"has no Name= in part {number}"
+                    : $"has the unknown name '{given}'. Use {string.Join(", ", Names)}"
+                );
             string quote = part.Groups["quote"].Value;
-            string value = quote.Length == 0 ? part.Groups["value"].Value.Trim() : part.Groups["value"].Value.Replace(quote + quote, quote);
+            string value =
+                quote.Length == 0
+                    ? part.Groups["value"].Value.Trim()
+                    : part.Groups["value"].Value.Replace(quote + quote, quote);
             if (quote.Length == 0 && value is ['"' or '\'', ..])
             {
                 throw Invalid($"has an unclosed quote in {name}");
@@ -109,11 +149,16 @@ internal static partial class ConnectionString
         }
 
         return Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) && RaftStoreClientOptions.IsEndpoint(endpoint)
-            ? endpoint : throw Invalid($"has {Show(text)} in Endpoints. Use http://HOST:PORT or https://HOST:PORT, and separate other options with semicolons");
+            ? endpoint
+            : throw Invalid(
+                $"has {Show(text)} in Endpoints. Use http://HOST:PORT or https://HOST:PORT, and separate other options with semicolons"
+            );
     }
 
     private static ArgumentException Invalid(string what) => new($"The RaftStore connection string {what}.");
 
-    [GeneratedRegex("""\G\s*(?:(?<name>[\w ]+?)\s*=\s*)?(?:(?<quote>["'])(?<value>(?:\k<quote>{2}|(?!\k<quote>).)*)\k<quote>\s*|(?<value>[^;]*))(?:;|\z)""")]
+    [GeneratedRegex(
+        """\G\s*(?:(?<name>[\w ]+?)\s*=\s*)?(?:(?<quote>["'])(?<value>(?:\k<quote>{2}|(?!\k<quote>).)*)\k<quote>\s*|(?<value>[^;]*))(?:;|\z)"""
+    )]
     private static partial Regex Part();
 }

@@ -2,16 +2,20 @@ using Microsoft.Extensions.Primitives;
 
 namespace RaftStore.Client;
 
-/// <summary>The client's credentials. When a node refuses them, they are read again from where they came: the credential provider, files or the
-/// configuration. Until then the old ones stay in use, so a new password may be distributed before the cluster knows it. But if the host's configuration
-/// changes to another account, that is tried at once: a write whose outcome is unknown cannot change its account any more.</summary>
+/// <summary>
+/// The client's credentials. When a node refuses them, they are read again from where they came: the credential
+/// provider, files or the configuration. Until then the old ones stay in use, so a new password may be distributed
+/// before the cluster knows it. But if the host's configuration changes to another account, that is tried at once: a
+/// write whose outcome is unknown cannot change its account any more.
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class CredentialSource(ClientContext context)
 {
     private readonly object _gate = new();
     private readonly RaftStoreClientOptions _options = context.Options;
-    private volatile Task<RaftStoreCredentials?>? _current =
-        context.Options.CredentialProvider is null ? Task.FromResult(context.Options.ReadCredentials()) : null;
+    private volatile Task<RaftStoreCredentials?>? _current = context.Options.CredentialProvider is null
+        ? Task.FromResult(context.Options.ReadCredentials())
+        : null;
 
     private volatile bool _wereAccepted;
     private volatile bool _areRefused;
@@ -22,14 +26,26 @@ internal sealed class CredentialSource(ClientContext context)
     // The credentials from before a change of the configuration, until a node has accepted or refused the new ones.
     private volatile RaftStoreCredentials? _fallback;
 
-    /// <summary>True from a refusal of credentials that once worked and can be renewed, until a node accepts the credentials again.</summary>
+    /// <summary>
+    /// True from a refusal of credentials that once worked and can be renewed, until a node accepts the credentials
+    /// again.
+    /// </summary>
     public bool AwaitsRenewal => _areRefused;
 
     private bool CanRenew =>
-        _options is not { CredentialProvider: null, ReloadOptions: null, PasswordFile: null, TokenFile: null, CertificateFile: null };
+        _options
+            is not {
+                CredentialProvider: null,
+                ReloadOptions: null,
+                PasswordFile: null,
+                TokenFile: null,
+                CertificateFile: null
+            };
 
     /// <summary>Returns the credentials. Concurrent callers share one call to the credential provider.</summary>
-    /// <param name="refused">The credentials that a node has just refused, if any. This method then fetches new credentials.</param>
+    /// <param name="refused">
+    /// The credentials that a node has just refused, if any. This method then fetches new credentials.
+    /// </param>
     public Task<RaftStoreCredentials?> GetAsync(Task<RaftStoreCredentials?>? refused = null)
     {
         if (_configurationChange is { HasChanged: true } && _options.CredentialProvider is null)
@@ -37,19 +53,27 @@ internal sealed class CredentialSource(ClientContext context)
             FollowConfiguration();
         }
 
-        if (_current is { IsCompletedSuccessfully: true } known && (known != refused || _options.CredentialProvider is null))
+        if (
+            _current is { IsCompletedSuccessfully: true } known
+            && (known != refused || _options.CredentialProvider is null)
+        )
         {
             return known;
         }
 
         lock (_gate)
         {
-            return _current = _current is { IsFaulted: false } current && current != refused ? current : ClientRuntime.Run(FetchAsync);
+            return _current =
+                _current is { IsFaulted: false } current && current != refused
+                    ? current
+                    : ClientRuntime.Run(FetchAsync);
         }
     }
 
-    /// <summary>Looks for new credentials after status 401 or 403. A missing permission counts too, because the new credentials may be another
-    /// account's.</summary>
+    /// <summary>
+    /// Looks for new credentials after status 401 or 403. A missing permission counts too, because the new credentials
+    /// may be another account's.
+    /// </summary>
     /// <returns>Whether <see cref="GetAsync"/> may now give other credentials than the call had.</returns>
     public bool TryRenew(ClientCall call, ApiResponse refusal)
     {
@@ -152,8 +176,11 @@ internal sealed class CredentialSource(ClientContext context)
         try
         {
             RaftStoreClientOptions options = _options.ReloadOptions?.Invoke() ?? _options;
-            RaftStoreCredentials? credentials = options.Endpoints.Intersect(_options.Endpoints).Any() ? options.ReadCredentials()
-                : throw new InvalidOperationException("All endpoints have changed too, so the credentials may be for another cluster.");
+            RaftStoreCredentials? credentials = options.Endpoints.Intersect(_options.Endpoints).Any()
+                ? options.ReadCredentials()
+                : throw new InvalidOperationException(
+                    "All endpoints have changed too, so the credentials may be for another cluster."
+                );
             _loggedError = null;
             return credentials;
         }
@@ -174,12 +201,21 @@ internal sealed class CredentialSource(ClientContext context)
         using CancellationTokenSource limit = new(_options.Timeout, _options.TimeProvider);
         try
         {
-            return await _options.CredentialProvider!(limit.Token).AsTask().WaitAsync(limit.Token).ConfigureAwait(false);
+            return await _options
+                .CredentialProvider!(limit.Token)
+                .AsTask()
+                .WaitAsync(limit.Token)
+                .ConfigureAwait(false);
         }
         catch (Exception e)
         {
             // Use a transient error code, so that a lock wait or a watch survives an outage of the provider.
-            throw new RaftStoreException(RaftStoreErrorCode.Unavailable, WriteOutcome.NotApplied, $"CredentialProvider failed: {e.Message}", e);
+            throw new RaftStoreException(
+                RaftStoreErrorCode.Unavailable,
+                WriteOutcome.NotApplied,
+                $"CredentialProvider failed: {e.Message}",
+                e
+            );
         }
     }
 }

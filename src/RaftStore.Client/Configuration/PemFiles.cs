@@ -6,12 +6,18 @@ using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Client;
 
-/// <summary>Builds TLS options from PEM files, for the client and for kvctl, and builds new options when the files change. If a changed file cannot be used,
-/// the last good content stays in use.</summary>
-/// <remarks>Thread-safe. The files' contents are compared, because modification times are unreliable for symbolic links.</remarks>
+/// <summary>
+/// Builds TLS options from PEM files, for the client and for kvctl, and builds new options when the files change. If a
+/// changed file cannot be used, the last good content stays in use.
+/// </summary>
+/// <remarks>
+/// Thread-safe. The files' contents are compared, because modification times are unreliable for symbolic links.
+/// </remarks>
 internal sealed class PemFiles
 {
-    /// <summary>How long the files are not read again while requests are being sent. An idle client reads nothing.</summary>
+    /// <summary>
+    /// How long the files are not read again while requests are being sent. An idle client reads nothing.
+    /// </summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(1);
 
     private readonly object _gate = new();
@@ -28,21 +34,41 @@ internal sealed class PemFiles
 
     /// <returns>Null if there are no files.</returns>
     /// <exception cref="ArgumentException">A file is missing or invalid.</exception>
-    public static SslClientAuthenticationOptions? Read(RaftStoreClientOptions options) => Read(options.CaFile, options.CertificateFile, options.KeyFile,
-        e => new ArgumentException($"CaFile '{options.CaFile}' cannot be used: {e.Message}", e),
-        e => new ArgumentException(
-            $"CertificateFile '{options.CertificateFile}' with KeyFile '{options.KeyFile ?? options.CertificateFile}' cannot be used: {e.Message}", e));
+    public static SslClientAuthenticationOptions? Read(RaftStoreClientOptions options) =>
+        Read(
+            options.CaFile,
+            options.CertificateFile,
+            options.KeyFile,
+            e => new ArgumentException($"CaFile '{options.CaFile}' cannot be used: {e.Message}", e),
+            e => new ArgumentException(
+                $"CertificateFile '{options.CertificateFile}' with KeyFile '{options.KeyFile ?? options.CertificateFile}' cannot be used: {e.Message}",
+                e
+            )
+        );
 
     /// <param name="caFile">The CAs to trust; null for the system's trust store.</param>
     /// <param name="certificateFile">The client certificate, followed by its intermediate CAs; null for none.</param>
     /// <param name="keyFile">The certificate's key; null if it is in the certificate's file.</param>
     /// <param name="caError">Creates the exception to throw if the CAs cannot be loaded.</param>
-    /// <param name="certificateError">Creates the exception to throw if the certificate or its key cannot be loaded.</param>
+    /// <param name="certificateError">
+    /// Creates the exception to throw if the certificate or its key cannot be loaded.
+    /// </param>
     /// <returns>Null if there are no files.</returns>
-    public static SslClientAuthenticationOptions? Read(string? caFile, string? certificateFile, string? keyFile, Func<Exception, Exception> caError,
-        Func<Exception, Exception> certificateError) => (caFile ?? certificateFile) is null ? null : new PemFiles(
-            caFile is null ? null : new([caFile], (texts, _) => Certificates(texts[0]), caError),
-            certificateFile is null ? null : new([certificateFile, keyFile ?? certificateFile], Identify, certificateError))._current;
+    public static SslClientAuthenticationOptions? Read(
+        string? caFile,
+        string? certificateFile,
+        string? keyFile,
+        Func<Exception, Exception> caError,
+        Func<Exception, Exception> certificateError
+    ) =>
+        (caFile ?? certificateFile) is null
+            ? null
+            : new PemFiles(
+                caFile is null ? null : new([caFile], (texts, _) => Certificates(texts[0]), caError),
+                certificateFile is null
+                    ? null
+                    : new([certificateFile, keyFile ?? certificateFile], Identify, certificateError)
+            )._current;
 
     /// <summary>The files from which <c>Read</c> has built the options; null for any other options.</summary>
     public static PemFiles? Of(SslClientAuthenticationOptions? tls) => (tls as LoadedOptions)?.Files;
@@ -52,7 +78,10 @@ internal sealed class PemFiles
     {
         long readAt = Volatile.Read(ref _readAt);
         TimeProvider clock = ClientRuntime.SystemClock;
-        if (clock.GetElapsedTime(readAt) >= ReloadInterval && Interlocked.CompareExchange(ref _readAt, clock.GetTimestamp(), readAt) == readAt)
+        if (
+            clock.GetElapsedTime(readAt) >= ReloadInterval
+            && Interlocked.CompareExchange(ref _readAt, clock.GetTimestamp(), readAt) == readAt
+        )
         {
             Reload(log);
         }
@@ -73,13 +102,20 @@ internal sealed class PemFiles
         }
     }
 
-    /// <summary>Says that a certificate has expired or is not valid yet, as a phrase that follows its name; null if it is valid now.</summary>
+    /// <summary>
+    /// Says that a certificate has expired or is not valid yet, as a phrase that follows its name; null if it is valid
+    /// now.
+    /// </summary>
     public static string? DescribeDates(X509Certificate2 certificate)
     {
         DateTime now = ClientRuntime.SystemClock.GetUtcNow().UtcDateTime;
-        (DateTime from, DateTime until) = (certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
+        (DateTime from, DateTime until) = (
+            certificate.NotBefore.ToUniversalTime(),
+            certificate.NotAfter.ToUniversalTime()
+        );
         return now > until ? FormattableString.Invariant($"expired at {until:u}")
-            : now < from ? FormattableString.Invariant($"is not valid until {from:u}") : null;
+            : now < from ? FormattableString.Invariant($"is not valid until {from:u}")
+            : null;
     }
 
     private static X509Certificate2Collection Certificates(string text)
@@ -87,7 +123,8 @@ internal sealed class PemFiles
         X509Certificate2Collection certificates = [];
         certificates.ImportFromPem(text);
         return certificates.Count == 0 ? throw new CryptographicException("it holds no certificate")
-            : text.AsSpan().Count("-----BEGIN CERTIFICATE-----") > certificates.Count ? throw new CryptographicException("it holds an incomplete certificate")
+            : text.AsSpan().Count("-----BEGIN CERTIFICATE-----") > certificates.Count
+                ? throw new CryptographicException("it holds an incomplete certificate")
             : certificates;
     }
 
@@ -113,12 +150,17 @@ internal sealed class PemFiles
         return SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true);
     }
 
-    private static bool IsBadFile(Exception e) => e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException;
+    private static bool IsBadFile(Exception e) =>
+        e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException;
 
     private LoadedOptions Build()
     {
         // A resumed session would keep the identity of the certificate that it began with.
-        LoadedOptions tls = new(this) { ClientCertificateContext = _identity?.Value, AllowTlsResume = _identity is null };
+        LoadedOptions tls = new(this)
+        {
+            ClientCertificateContext = _identity?.Value,
+            AllowTlsResume = _identity is null,
+        };
         if (_authorities is not null)
         {
             tls.Trust(_authorities.Value);
@@ -132,7 +174,9 @@ internal sealed class PemFiles
         public PemFiles Files => files;
     }
 
-    /// <summary>The CAs, or the certificate with its key. A bad file of one part does not hold back the other part.</summary>
+    /// <summary>
+    /// The CAs, or the certificate with its key. A bad file of one part does not hold back the other part.
+    /// </summary>
     private sealed class Part<T>
         where T : class
     {

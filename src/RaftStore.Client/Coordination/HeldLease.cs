@@ -1,17 +1,26 @@
 namespace RaftStore.Client;
 
-/// <summary>A lease that this process renews: either a plain lease, or the lease of a lock's holder or waiter. <see cref="TryActivateAsync"/> activates the
-/// lease just before it is handed to the caller. From then on, the client tracks the lease's expiry with its own clock. Before activation, only the server can
-/// declare the lease expired.</summary>
-/// <remarks>Thread-safe. The client starts counting the TTL when it sends a renewal, so its count never starts later than the server's.</remarks>
+/// <summary>
+/// A lease that this process renews: either a plain lease, or the lease of a lock's holder or waiter.
+/// <see cref="TryActivateAsync"/> activates the lease just before it is handed to the caller. From then on, the client
+/// tracks the lease's expiry with its own clock. Before activation, only the server can declare the lease expired.
+/// </summary>
+/// <remarks>
+/// Thread-safe. The client starts counting the TTL when it sends a renewal, so its count never starts later than the
+/// server's.
+/// </remarks>
 internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
 {
-    /// <summary>How long before its expiry a lease is reported lost, as a fraction of the TTL. Reporting the loss early allows for clock drift, and gives the
-    /// lease's holder time to stop.</summary>
+    /// <summary>
+    /// How long before its expiry a lease is reported lost, as a fraction of the TTL. Reporting the loss early allows
+    /// for clock drift, and gives the lease's holder time to stop.
+    /// </summary>
     private const double Margin = 0.05;
 
-    /// <summary>How much of its TTL a lease must have left to survive a failover. This time covers the longest election at default settings, plus the search
-    /// for the new leader.</summary>
+    /// <summary>
+    /// How much of its TTL a lease must have left to survive a failover. This time covers the longest election at
+    /// default settings, plus the search for the new leader.
+    /// </summary>
     private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
@@ -36,7 +45,14 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     private volatile string? _lastError;
 
     /// <param name="sentAt">When the request that created the lease was first sent.</param>
-    public HeldLease(ClientContext context, RequestRunner runner, LeaseKeeper keeper, long id, TimeSpan ttl, TimeSpan sentAt)
+    public HeldLease(
+        ClientContext context,
+        RequestRunner runner,
+        LeaseKeeper keeper,
+        long id,
+        TimeSpan ttl,
+        TimeSpan sentAt
+    )
     {
         _context = context;
         _runner = runner;
@@ -55,8 +71,9 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     {
         get
         {
-            // After a pause of this process, the LeaseKeeper's thread may not have noticed the expiry yet. The caller must know at once, but cancelling
-            // the source here would run its callbacks on the caller's thread, or on a pool that may be starved.
+            // After a pause of this process, the LeaseKeeper's thread may not have noticed the expiry yet. The caller
+            // must know at once, but cancelling the source here would run its callbacks on the caller's thread, or on a
+            // pool that may be starved.
             if (Remaining <= TimeSpan.Zero && !_lost.IsCancellationRequested)
             {
                 Expire();
@@ -67,7 +84,9 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         }
     }
 
-    /// <summary>The time until the lease is lost; <see cref="TimeSpan.MaxValue"/> if the lease has not been activated yet.</summary>
+    /// <summary>
+    /// The time until the lease is lost; <see cref="TimeSpan.MaxValue"/> if the lease has not been activated yet.
+    /// </summary>
     public TimeSpan Remaining
     {
         get
@@ -79,12 +98,18 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         }
     }
 
-    /// <summary>Starts tracking the lease's expiry, before the lease is handed to the caller. Renews the lease first if less than half of its TTL is
-    /// left.</summary>
+    /// <summary>
+    /// Starts tracking the lease's expiry, before the lease is handed to the caller. Renews the lease first if less
+    /// than half of its TTL is left.
+    /// </summary>
     /// <returns>False if the lease has ended.</returns>
     public async ValueTask<bool> TryActivateAsync(CancellationToken caller)
     {
-        for (TimeSpan deadline = _context.Now + _context.Options.Timeout; ; await RenewAsync(caller).ConfigureAwait(false))
+        for (
+            TimeSpan deadline = _context.Now + _context.Options.Timeout;
+            ;
+            await RenewAsync(caller).ConfigureAwait(false)
+        )
         {
             lock (_gate)
             {
@@ -98,13 +123,19 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
 
             if (_context.Now >= deadline)
             {
-                throw new RaftStoreException(RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, $"Renewals take too long for a TTL of {_ttl}.");
+                throw new RaftStoreException(
+                    RaftStoreErrorCode.Timeout,
+                    WriteOutcome.NotApplied,
+                    $"Renewals take too long for a TTL of {_ttl}."
+                );
             }
         }
     }
 
-    /// <summary>Stops renewing the lease, and cancels the <see cref="Lost"/> token on a new thread. On their own thread, the cancellation callbacks can safely
-    /// block, and do not depend on a thread pool that may be starved.</summary>
+    /// <summary>
+    /// Stops renewing the lease, and cancels the <see cref="Lost"/> token on a new thread. On their own thread, the
+    /// cancellation callbacks can safely block, and do not depend on a thread pool that may be starved.
+    /// </summary>
     public void Lose(string reason)
     {
         if (TryEnd(out bool wasActive))
@@ -120,11 +151,19 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
 
     /// <summary>Loses the lease because its time is up, and names the cause if it is known.</summary>
     public void Expire() =>
-        Lose("it could not be renewed in time" + ((_runner.Endpoints.OutageCause ?? _lastError) is { } cause ? $" ({cause.TrimEnd('.')})" : ""));
+        Lose(
+            "it could not be renewed in time"
+                + ((_runner.Endpoints.OutageCause ?? _lastError) is { } cause ? $" ({cause.TrimEnd('.')})" : "")
+        );
 
-    /// <summary>Cancels <see cref="Lost"/>, and then revokes the lease. If no node responds soon, the revocation continues in the background.</summary>
+    /// <summary>
+    /// Cancels <see cref="Lost"/>, and then revokes the lease. If no node responds soon, the revocation continues in
+    /// the background.
+    /// </summary>
     public async ValueTask DisposeAsync() =>
-        await _release.Value.WaitAsync(LeaseKeeper.ReleaseTimeout, ClientRuntime.SystemClock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _release
+            .Value.WaitAsync(LeaseKeeper.ReleaseTimeout, ClientRuntime.SystemClock)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     public void Abandon()
     {
@@ -154,10 +193,14 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         }
 
         TryEnd(out _);
-        await CancelLostAsync().WaitAsync(CallbackTimeout, ClientRuntime.SystemClock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await CancelLostAsync()
+            .WaitAsync(CallbackTimeout, ClientRuntime.SystemClock)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
-            ApiResponse response = await _runner.RunAsync(LeaseClient.Release(Id), CancellationToken.None).ConfigureAwait(false);
+            ApiResponse response = await _runner
+                .RunAsync(LeaseClient.Release(Id), CancellationToken.None)
+                .ConfigureAwait(false);
             _ = response.Code == RaftStoreErrorCode.LeaseNotFound ? response : response.EnsureSuccess();
         }
         catch (Exception e)
@@ -181,16 +224,24 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         }
     }
 
-    /// <summary>Sets the timer. A lease is renewed three times per TTL. An active lease with a short TTL is renewed more often, so that it has enough time left
-    /// to survive an election.</summary>
+    /// <summary>
+    /// Sets the timer. A lease is renewed three times per TTL. An active lease with a short TTL is renewed more often,
+    /// so that it has enough time left to survive an election.
+    /// </summary>
     private void Schedule(TimeSpan atLeast)
     {
         lock (_gate)
         {
-            TimeSpan interval = ClientContext.Min(_ttl / 3, _isActive ? ClientContext.Max(_ttl - FailoverTime, MinInterval) : MaxInterval);
+            TimeSpan interval = ClientContext.Min(
+                _ttl / 3,
+                _isActive ? ClientContext.Max(_ttl - FailoverTime, MinInterval) : MaxInterval
+            );
             if (!_hasEnded && !_isRenewing)
             {
-                _timer.Change(ClientContext.Max(_renewedAt + ClientContext.Min(interval, MaxInterval) - _context.Now, atLeast), Timeout.InfiniteTimeSpan);
+                _timer.Change(
+                    ClientContext.Max(_renewedAt + ClientContext.Min(interval, MaxInterval) - _context.Now, atLeast),
+                    Timeout.InfiniteTimeSpan
+                );
             }
         }
     }
@@ -214,7 +265,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         }
         catch (Exception e)
         {
-            // Retry even if the server refused the renewal, because the credentials or permissions may be fixed before the lease expires.
+            // Retry even if the server refused the renewal, because the credentials or permissions may be fixed before
+            // the lease expires.
             pause = ClientContext.Min(ClientContext.Max(_ttl / 20, MinInterval), FailoverTime);
             _lastError = e.Message;
             ClientLog.BackgroundFailed(_context.Log, "keepalive", e);
@@ -241,7 +293,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         response.Read(ApiJson.Default.LeaseInfo);
         lock (_gate)
         {
-            // A response that comes after the lease's time is up does not revive it, even if nobody has noticed the expiry yet.
+            // A response that comes after the lease's time is up does not revive it, even if nobody has noticed the
+            // expiry yet.
             if (Remaining > TimeSpan.Zero)
             {
                 _renewedAt = ClientContext.Max(_renewedAt, sentAt);

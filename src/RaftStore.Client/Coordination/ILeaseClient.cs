@@ -1,7 +1,9 @@
 namespace RaftStore.Client;
 
-/// <summary>Grants, renews, shows and revokes leases. A lease expires one TTL after its last renewal, and its keys are then deleted together. Write keys
-/// under a lease with <see cref="PutOptions.Lease"/>.</summary>
+/// <summary>
+/// Grants, renews, shows and revokes leases. A lease expires one TTL after its last renewal, and its keys are then
+/// deleted together. Write keys under a lease with <see cref="PutOptions.Lease"/>.
+/// </summary>
 public interface ILeaseClient
 {
     /// <summary>Creates a lease that the caller must renew.</summary>
@@ -24,7 +26,10 @@ public interface ILeaseClient
     /// <returns>Null if the lease does not exist.</returns>
     Task<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads all leases, in the order of their ids. The list includes the leases of locks, client sessions and keys with a TTL.</summary>
+    /// <summary>
+    /// Reads all leases, in the order of their ids. The list includes the leases of locks, client sessions and keys
+    /// with a TTL.
+    /// </summary>
     Task<IReadOnlyList<LeaseStatus>> ListAsync(CancellationToken cancellationToken = default);
 
     /// <summary>Ends a lease now, and deletes its keys in one revision.</summary>
@@ -32,14 +37,19 @@ public interface ILeaseClient
     Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default);
 }
 
-/// <summary>A lease that this process renews. Disposing of the handle revokes the lease. Disposal is idempotent, and never throws.</summary>
+/// <summary>
+/// A lease that this process renews. Disposing of the handle revokes the lease. Disposal is idempotent, and never
+/// throws.
+/// </summary>
 public interface ILeaseHandle : IAsyncDisposable
 {
     /// <summary>The lease's id, for <see cref="PutOptions.Lease"/>.</summary>
     long Id { get; }
 
-    /// <summary>Cancelled shortly before the lease would expire, and when the handle or the client is disposed of. If somebody else revokes the lease, the
-    /// cancellation happens when the client next tries to renew the lease.</summary>
+    /// <summary>
+    /// Cancelled shortly before the lease would expire, and when the handle or the client is disposed of. If somebody
+    /// else revokes the lease, the cancellation happens when the client next tries to renew the lease.
+    /// </summary>
     CancellationToken Lost { get; }
 }
 
@@ -48,7 +58,10 @@ public interface ILeaseHandle : IAsyncDisposable
 /// <param name="Ttl">How long the lease lives after each renewal.</param>
 public sealed record LeaseStatus(long Id, TimeSpan Ttl)
 {
-    /// <summary>The remaining time to live, overestimated by up to a second. Only a read of the lease returns this value; otherwise it is null.</summary>
+    /// <summary>
+    /// The remaining time to live, overestimated by up to a second. Only a read of the lease returns this value;
+    /// otherwise it is null.
+    /// </summary>
     public TimeSpan? Remaining { get; init; }
 
     /// <summary>The lease's keys, in byte order; null unless they were requested.</summary>

@@ -7,20 +7,41 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fenc
 
     /// <summary>A renewal is idempotent, so it is repeated like a read.</summary>
     public static ApiRequest KeepAlive(long id) =>
-        new() { Operation = "keepalive", Method = HttpMethod.Post, Target = $"{Target(id)}/keepalive", PrefersLeader = true, Lane = CallLane.Heartbeats };
+        new()
+        {
+            Operation = "keepalive",
+            Method = HttpMethod.Post,
+            Target = $"{Target(id)}/keepalive",
+            PrefersLeader = true,
+            Lane = CallLane.Heartbeats,
+        };
 
-    /// <summary>Revokes a lease whose id the cluster chose. Retrying the revocation is safe even without a session, because the cluster never assigns the same
-    /// id twice.</summary>
+    /// <summary>
+    /// Revokes a lease whose id the cluster chose. Retrying the revocation is safe even without a session, because the
+    /// cluster never assigns the same id twice.
+    /// </summary>
     public static ApiRequest Release(long id) =>
-        ApiRequest.Write(HttpMethod.Delete, Target(id), "release") with { Lane = CallLane.Housekeeping, IsRepeatable = true, IsCleanup = true };
+        ApiRequest.Write(HttpMethod.Delete, Target(id), "release") with
+        {
+            Lane = CallLane.Housekeeping,
+            IsRepeatable = true,
+            IsCleanup = true,
+        };
 
-    public async Task<LeaseStatus> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default) =>
-        Read(await runner.RunAsync(GrantRequest(ttl, id), cancellationToken).ConfigureAwait(false));
+    public async Task<LeaseStatus> GrantAsync(
+        TimeSpan ttl,
+        long? id = null,
+        CancellationToken cancellationToken = default
+    ) => Read(await runner.RunAsync(GrantRequest(ttl, id), cancellationToken).ConfigureAwait(false));
 
     public async Task<ILeaseHandle> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
     {
         ApiRequest request = GrantRequest(ttl, id: null);
-        HeldLease lease = (await keeper.CreateAsync(request, ttl, response => (Read(response).Id, 0), cancellationToken).ConfigureAwait(false)).Lease!;
+        HeldLease lease = (
+            await keeper
+                .CreateAsync(request, ttl, response => (Read(response).Id, 0), cancellationToken)
+                .ConfigureAwait(false)
+        ).Lease!;
         try
         {
             if (await lease.TryActivateAsync(cancellationToken).ConfigureAwait(false))
@@ -29,7 +50,11 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fenc
             }
 
             runner.ThrowIfInterrupted(cancellationToken);
-            throw new RaftStoreException(RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, "The lease expired before its grant was confirmed.");
+            throw new RaftStoreException(
+                RaftStoreErrorCode.Timeout,
+                WriteOutcome.NotApplied,
+                "The lease expired before its grant was confirmed."
+            );
         }
         catch
         {
@@ -41,20 +66,36 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fenc
     public async Task<LeaseStatus?> KeepAliveAsync(long id, CancellationToken cancellationToken = default) =>
         ReadOrNull(await runner.RunAsync(KeepAlive(id), cancellationToken).ConfigureAwait(false));
 
-    public async Task<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default) =>
-        ReadOrNull(await runner.RunAsync(ApiRequest.Get(Target(id) + (withKeys ? "?keys=true" : ""), "get-lease"), cancellationToken).ConfigureAwait(false));
+    public async Task<LeaseStatus?> GetAsync(
+        long id,
+        bool withKeys = false,
+        CancellationToken cancellationToken = default
+    ) =>
+        ReadOrNull(
+            await runner
+                .RunAsync(ApiRequest.Get(Target(id) + (withKeys ? "?keys=true" : ""), "get-lease"), cancellationToken)
+                .ConfigureAwait(false)
+        );
 
     public async Task<IReadOnlyList<LeaseStatus>> ListAsync(CancellationToken cancellationToken = default)
     {
-        ApiResponse response = await runner.RunAsync(ApiRequest.Get(LeasesTarget, "list-leases"), cancellationToken).ConfigureAwait(false);
+        ApiResponse response = await runner
+            .RunAsync(ApiRequest.Get(LeasesTarget, "list-leases"), cancellationToken)
+            .ConfigureAwait(false);
         return [.. response.Read(ApiJson.Default.LeaseList).Leases.Select(lease => ToStatus(response, lease))];
     }
 
     public async Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default)
     {
-        ApiRequest request = ApiRequest.Write(HttpMethod.Delete, Target(id), "revoke") with { UsesSession = true, Fence = fence };
+        ApiRequest request = ApiRequest.Write(HttpMethod.Delete, Target(id), "revoke") with
+        {
+            UsesSession = true,
+            Fence = fence,
+        };
         ApiResponse response = await runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
-        return response.Code == RaftStoreErrorCode.LeaseNotFound ? null : response.Read(ApiJson.Default.DeleteResponse).Deleted;
+        return response.Code == RaftStoreErrorCode.LeaseNotFound
+            ? null
+            : response.Read(ApiJson.Default.DeleteResponse).Deleted;
     }
 
     private static string Target(long id) => string.Create(CultureInfo.InvariantCulture, $"{LeasesTarget}/{id}");
@@ -62,19 +103,29 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fenc
     private static ApiRequest GrantRequest(TimeSpan ttl, long? id)
     {
         GrantLeaseRequest body = new(ApiDuration.Format(ttl), id?.ToString(CultureInfo.InvariantCulture));
-        return ApiRequest.Write(HttpMethod.Post, LeasesTarget, "grant").WithJson(body, ApiJson.Default.GrantLeaseRequest) with { UsesSession = true };
+        return ApiRequest
+            .Write(HttpMethod.Post, LeasesTarget, "grant")
+            .WithJson(body, ApiJson.Default.GrantLeaseRequest) with
+        {
+            UsesSession = true,
+        };
     }
 
-    private static LeaseStatus? ReadOrNull(ApiResponse response) => response.Code == RaftStoreErrorCode.LeaseNotFound ? null : Read(response);
+    private static LeaseStatus? ReadOrNull(ApiResponse response) =>
+        response.Code == RaftStoreErrorCode.LeaseNotFound ? null : Read(response);
 
-    private static LeaseStatus Read(ApiResponse response) => ToStatus(response, response.Read(ApiJson.Default.LeaseInfo));
+    private static LeaseStatus Read(ApiResponse response) =>
+        ToStatus(response, response.Read(ApiJson.Default.LeaseInfo));
 
-    private static LeaseStatus ToStatus(ApiResponse response, LeaseInfo lease) => new(lease.Id, Duration(response, lease.Ttl))
-    {
-        Remaining = lease.Remaining is { } remaining ? Duration(response, remaining) : null,
-        Keys = lease.Keys?.Select(key => new ByteSequence(key)).ToArray(),
-    };
+    private static LeaseStatus ToStatus(ApiResponse response, LeaseInfo lease) =>
+        new(lease.Id, Duration(response, lease.Ttl))
+        {
+            Remaining = lease.Remaining is { } remaining ? Duration(response, remaining) : null,
+            Keys = lease.Keys?.Select(key => new ByteSequence(key)).ToArray(),
+        };
 
-    private static TimeSpan Duration(ApiResponse response, string text) => ApiDuration.TryParse(text, out long milliseconds)
-        ? TimeSpan.FromMilliseconds(milliseconds) : throw response.Malformed($"'{text}' is not a duration");
+    private static TimeSpan Duration(ApiResponse response, string text) =>
+        ApiDuration.TryParse(text, out long milliseconds)
+            ? TimeSpan.FromMilliseconds(milliseconds)
+            : throw response.Malformed($"'{text}' is not a duration");
 }

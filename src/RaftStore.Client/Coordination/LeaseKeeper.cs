@@ -1,18 +1,28 @@
 namespace RaftStore.Client;
 
-/// <summary>Owns the leases and lock claims of one client, from the request that creates them to their release. A dedicated thread notifies the holder when a
-/// lease is lost. A timer is not used, because a starved thread pool would delay the timer too.</summary>
+/// <summary>
+/// Owns the leases and lock claims of one client, from the request that creates them to their release. A dedicated
+/// thread notifies the holder when a lease is lost. A timer is not used, because a starved thread pool would delay the
+/// timer too.
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 {
-    /// <summary>How long disposal waits for a lease to be revoked, measured on the system clock. The timeout leaves time for a leader election.</summary>
+    /// <summary>
+    /// How long disposal waits for a lease to be revoked, measured on the system clock. The timeout leaves time for a
+    /// leader election.
+    /// </summary>
     public static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a cancelled call waits for its lease to be revoked. A slower revocation continues in the background.</summary>
+    /// <summary>
+    /// How long a cancelled call waits for its lease to be revoked. A slower revocation continues in the background.
+    /// </summary>
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The longest sleep of the thread that reports lost leases. A lease that is created while the thread sleeps cannot expire unnoticed, because it
-    /// has at least 450 ms left (45 % of the minimum TTL).</summary>
+    /// <summary>
+    /// The longest sleep of the thread that reports lost leases. A lease that is created while the thread sleeps cannot
+    /// expire unnoticed, because it has at least 450 ms left (45 % of the minimum TTL).
+    /// </summary>
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMilliseconds(250);
 
     private readonly HashSet<HeldLease> _leases = [];
@@ -20,12 +30,20 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     private bool _hasThread;
     private bool _isClosed;
 
-    /// <summary>Sends a request that creates a lease. The request is never cancelled, because the client needs the lease id from the response to revoke the
-    /// lease.</summary>
+    /// <summary>
+    /// Sends a request that creates a lease. The request is never cancelled, because the client needs the lease id from
+    /// the response to revoke the lease.
+    /// </summary>
     /// <param name="read">Reads the response. A lease id of 0 means that nothing was created.</param>
-    /// <returns>The new lease and its fencing token, if any. Automatic renewal of the lease has already started.</returns>
+    /// <returns>
+    /// The new lease and its fencing token, if any. Automatic renewal of the lease has already started.
+    /// </returns>
     public async Task<(HeldLease? Lease, long Token)> CreateAsync(
-        ApiRequest request, TimeSpan ttl, Func<ApiResponse, (long Id, long Token)> read, CancellationToken caller)
+        ApiRequest request,
+        TimeSpan ttl,
+        Func<ApiResponse, (long Id, long Token)> read,
+        CancellationToken caller
+    )
     {
         runner.ThrowIfInterrupted(caller);
         Task<(HeldLease? Lease, long Token)> creating = RequestAsync(request with { IsCleanup = true }, ttl, read);
@@ -45,7 +63,9 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     /// <returns>Whether the cleanup has succeeded.</returns>
     public static async Task<bool> AbandonAsync(Task cleanup)
     {
-        await cleanup.WaitAsync(AbandonTimeout, ClientRuntime.SystemClock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await cleanup
+            .WaitAsync(AbandonTimeout, ClientRuntime.SystemClock)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return cleanup.IsCompletedSuccessfully;
     }
 
@@ -57,7 +77,9 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
         }
     }
 
-    /// <summary>Reports all leases as lost. A backup may contain them, so their holders still revoke them on disposal.</summary>
+    /// <summary>
+    /// Reports all leases as lost. A backup may contain them, so their holders still revoke them on disposal.
+    /// </summary>
     public void LoseAll()
     {
         lock (_leases)
@@ -73,7 +95,8 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     public async Task CloseAsync()
     {
         (HeldLease[] leases, Task[] requests) = Close();
-        await Task.WhenAll([.. leases.Select(lease => lease.DisposeAsync().AsTask()), .. requests]).WaitAsync(ReleaseTimeout, ClientRuntime.SystemClock)
+        await Task.WhenAll([.. leases.Select(lease => lease.DisposeAsync().AsTask()), .. requests])
+            .WaitAsync(ReleaseTimeout, ClientRuntime.SystemClock)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -108,7 +131,11 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
         }
     }
 
-    private async Task<(HeldLease? Lease, long Token)> RequestAsync(ApiRequest request, TimeSpan ttl, Func<ApiResponse, (long Id, long Token)> read)
+    private async Task<(HeldLease? Lease, long Token)> RequestAsync(
+        ApiRequest request,
+        TimeSpan ttl,
+        Func<ApiResponse, (long Id, long Token)> read
+    )
     {
         TimeSpan sentAt = context.Now;
         (long id, long token) = read(await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false));

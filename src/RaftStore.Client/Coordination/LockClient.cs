@@ -1,14 +1,24 @@
 namespace RaftStore.Client;
 
-/// <summary>Acquires a lock in two steps. The first step creates a claim: a lease that holds either the lock or a place in the lock's queue. The client keeps
-/// renewing the lease, and revokes it to release the lock or leave the queue. The second step waits for the lock, using a read that any node can
-/// serve.</summary>
+/// <summary>
+/// Acquires a lock in two steps. The first step creates a claim: a lease that holds either the lock or a place in the
+/// lock's queue. The client keeps renewing the lease, and revokes it to release the lock or leave the queue. The second
+/// step waits for the lock, using a read that any node can serve.
+/// </summary>
 internal sealed class LockClient(ClientContext context, RequestRunner runner, LeaseKeeper keeper) : ILockClient
 {
-    /// <summary>How long one request waits for the lock. Each request ends before a typical proxy would close the idle connection.</summary>
+    /// <summary>
+    /// How long one request waits for the lock. Each request ends before a typical proxy would close the idle
+    /// connection.
+    /// </summary>
     private static readonly TimeSpan PollTime = TimeSpan.FromSeconds(20);
 
-    public async Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<ILockHandle?> TryAcquireAsync(
+        string name,
+        TimeSpan wait,
+        LockOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         options ??= new LockOptions();
@@ -25,11 +35,16 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             request ??= ClaimRequest(name, wait, options);
             try
             {
-                (HeldLease? claim, long token) = await keeper.CreateAsync(request, options.Ttl, ReadClaim, cancellationToken).ConfigureAwait(false);
+                (HeldLease? claim, long token) = await keeper
+                    .CreateAsync(request, options.Ttl, ReadClaim, cancellationToken)
+                    .ConfigureAwait(false);
 
                 // Use a new owner name for the next lock request, because the lease with the old name may still exist.
                 request = null;
-                if (claim is not null && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held)
+                if (
+                    claim is not null
+                    && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held
+                )
                 {
                     return held;
                 }
@@ -50,30 +65,56 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         }
     }
 
-    /// <summary>Creates a lock request with a unique owner name. The server recognizes a retry by the owner name, and returns the existing lease.</summary>
+    /// <summary>
+    /// Creates a lock request with a unique owner name. The server recognizes a retry by the owner name, and returns
+    /// the existing lease.
+    /// </summary>
     private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
     {
-        // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the random part has 64 bits.
+        // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the
+        // random part has 64 bits.
         string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(16)}";
-        string owner = options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;
-        AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", owner, Detached: true, options.Value?.ToArray());
-        ApiRequest request = ApiRequest.Write(HttpMethod.Post, Target(name), "lock").WithJson(body, ApiJson.Default.AcquireLockRequest);
+        string owner =
+            options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;
+        AcquireLockRequest body = new(
+            ApiDuration.Format(options.Ttl),
+            wait > TimeSpan.Zero ? "1s" : "0s",
+            owner,
+            Detached: true,
+            options.Value?.ToArray()
+        );
+        ApiRequest request = ApiRequest
+            .Write(HttpMethod.Post, Target(name), "lock")
+            .WithJson(body, ApiJson.Default.AcquireLockRequest);
         return request with { IsRepeatable = true, UsesSession = true };
     }
 
-    private static string Target(string name) => name is "." or ".."
-        ? throw new ArgumentException("A lock cannot be named '.' or '..'.", nameof(name)) : "/v1/locks/" + Uri.EscapeDataString(name);
+    private static string Target(string name) =>
+        name is "." or ".."
+            ? throw new ArgumentException("A lock cannot be named '.' or '..'.", nameof(name))
+            : "/v1/locks/" + Uri.EscapeDataString(name);
 
-    private static (long Lease, long Token) ReadClaim(ApiResponse response) => response.Problem.Type != ErrorTypes.LockHeld
-        && response.Read(ApiJson.Default.LockInfo) is var claim ? (claim.Lease, claim.Token) : default;
+    private static (long Lease, long Token) ReadClaim(ApiResponse response) =>
+        response.Problem.Type != ErrorTypes.LockHeld && response.Read(ApiJson.Default.LockInfo) is var claim
+            ? (claim.Lease, claim.Token)
+            : default;
 
-    /// <summary>True if the client should ask for a claim again after this error. Once it has a claim, it outlasts every outage.</summary>
+    /// <summary>
+    /// True if the client should ask for a claim again after this error. Once it has a claim, it outlasts every outage.
+    /// </summary>
     private bool Outlasts(RaftStoreException error) =>
-        error.IsTransient && (error.Code != RaftStoreErrorCode.Unreachable || context.Options.UnreachableRounds is null);
+        error.IsTransient
+        && (error.Code != RaftStoreErrorCode.Unreachable || context.Options.UnreachableRounds is null);
 
     /// <summary>Waits until the lock is granted. Revokes the waiter's lease if the lock is not acquired.</summary>
     /// <returns>Null if the wait timed out, or the waiter's lease has ended.</returns>
-    private async Task<HeldLock?> HoldAsync(string name, HeldLease claim, long token, TimeSpan wait, CancellationToken caller)
+    private async Task<HeldLock?> HoldAsync(
+        string name,
+        HeldLease claim,
+        long token,
+        TimeSpan wait,
+        CancellationToken caller
+    )
     {
         HeldLock? held = null;
         try
@@ -104,18 +145,31 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         return held;
     }
 
-    /// <returns>The fencing token; 0 if the wait timed out or was cancelled, or the waiter's key or lease has ended.</returns>
+    /// <returns>
+    /// The fencing token; 0 if the wait timed out or was cancelled, or the waiter's key or lease has ended.
+    /// </returns>
     private async Task<long> WaitAsync(string name, HeldLease claim, TimeSpan wait, CancellationToken caller)
     {
-        using CancellationTokenSource end = new(wait > RaftStoreClientOptions.MaxTime ? Timeout.InfiniteTimeSpan : wait, context.Options.TimeProvider);
-        using CancellationTokenSource any = CancellationTokenSource.CreateLinkedTokenSource(caller, claim.Lost, end.Token);
-        string target = string.Create(CultureInfo.InvariantCulture, $"{Target(name)}?lease={claim.Id}&wait={ApiDuration.Format(PollTime)}");
+        using CancellationTokenSource end = new(
+            wait > RaftStoreClientOptions.MaxTime ? Timeout.InfiniteTimeSpan : wait,
+            context.Options.TimeProvider
+        );
+        using CancellationTokenSource any = CancellationTokenSource.CreateLinkedTokenSource(
+            caller,
+            claim.Lost,
+            end.Token
+        );
+        string target = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Target(name)}?lease={claim.Id}&wait={ApiDuration.Format(PollTime)}"
+        );
         ApiRequest request = ApiRequest.Get(target, "lock-wait") with { Wait = PollTime };
-        for (bool hasFailed = false; ;)
+        for (bool hasFailed = false; ; )
         {
             try
             {
-                // Pause after a failure, to avoid a busy loop: some errors, such as a credential provider's, are immediate.
+                // Pause after a failure, to avoid a busy loop: some errors, such as a credential provider's, are
+                // immediate.
                 await (hasFailed ? runner.PauseAsync(any.Token) : Task.CompletedTask).ConfigureAwait(false);
                 hasFailed = false;
                 ApiResponse response = await runner.RunAsync(request, any.Token).ConfigureAwait(false);

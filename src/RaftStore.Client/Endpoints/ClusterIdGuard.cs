@@ -1,14 +1,23 @@
 namespace RaftStore.Client;
 
-/// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. A node refuses a request that carries another
-/// cluster's id. If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different
-/// clusters.</summary>
+/// <summary>
+/// Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. A node refuses a
+/// request that carries another cluster's id. If no id is configured, the client first asks every endpoint for its
+/// cluster id, because the endpoints may belong to different clusters.
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class ClusterIdGuard(
-    ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor, RestoreFollower restores)
+    ClientContext context,
+    HttpTransport transport,
+    EndpointSet endpoints,
+    AttemptTimeoutMonitor monitor,
+    RestoreFollower restores
+)
 {
-    /// <summary>How long to wait for the other endpoints once one has responded. This timeout keeps a hung node from delaying the first request for
-    /// long.</summary>
+    /// <summary>
+    /// How long to wait for the other endpoints once one has responded. This timeout keeps a hung node from delaying
+    /// the first request for long.
+    /// </summary>
     private static readonly TimeSpan TimeoutAfterFirst = TimeSpan.FromMilliseconds(500);
 
     private readonly object _gate = new();
@@ -16,7 +25,10 @@ internal sealed class ClusterIdGuard(
     private volatile bool _isVerified = context.Cluster.Id is not null || endpoints.All.Length == 1;
     private Task<ClusterIdVerdict>? _comparison;
 
-    /// <summary>The timeout of each step of a comparison. It doubles whenever it expires, so that slow nodes are checked in the end.</summary>
+    /// <summary>
+    /// The timeout of each step of a comparison. It doubles whenever it expires, so that slow nodes are checked in the
+    /// end.
+    /// </summary>
     private TimeSpan _timeout = context.Options.ConnectTimeout;
 
     /// <summary>The result of comparing the endpoints' cluster ids: which requests may be sent.</summary>
@@ -36,7 +48,9 @@ internal sealed class ClusterIdGuard(
     public bool IsVerified => _isVerified;
 
     /// <summary>Waits until the cluster id is verified, or until it is clear that no node responds.</summary>
-    /// <exception cref="RaftStoreException">The endpoints belong, or may belong, to more than one cluster. The request was not sent.</exception>
+    /// <exception cref="RaftStoreException">
+    /// The endpoints belong, or may belong, to more than one cluster. The request was not sent.
+    /// </exception>
     public async Task VerifyAsync(ClientCall call, CancellationToken cancellationToken)
     {
         bool isAmbiguous = false;
@@ -47,9 +61,11 @@ internal sealed class ClusterIdGuard(
                 Task<ClusterIdVerdict> comparison;
                 lock (_gate)
                 {
-                    // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new
-                    // comparison.
-                    comparison = _comparison = _comparison is { IsCompleted: false } running ? running : CompareAsync(call.Authorization);
+                    // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive,
+                    // the next request starts a new comparison.
+                    comparison = _comparison = _comparison is { IsCompleted: false } running
+                        ? running
+                        : CompareAsync(call.Authorization);
                 }
 
                 ClusterIdVerdict allowed = await comparison.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -59,12 +75,15 @@ internal sealed class ClusterIdGuard(
                 }
 
                 isAmbiguous = true;
-                await ClientRuntime.Delay(context.Options.RetryDelay, context.Options.TimeProvider, cancellationToken).ConfigureAwait(false);
+                await ClientRuntime
+                    .Delay(context.Options.RetryDelay, context.Options.TimeProvider, cancellationToken)
+                    .ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (isAmbiguous && context.Now >= call.Deadline)
         {
-            string why = $"{_seeds[0].Address.Authority} was not asked: the nodes that do not respond may belong to another cluster; "
+            string why =
+                $"{_seeds[0].Address.Authority} was not asked: the nodes that do not respond may belong to another cluster; "
                 + "the option ClusterId says which one you mean";
             throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why) { Detail = why };
         }
@@ -73,28 +92,34 @@ internal sealed class ClusterIdGuard(
     private async Task<ClusterIdVerdict> CompareAsync(string? authorization)
     {
         using CancellationTokenSource limit = new(_timeout + TimeoutAfterFirst, context.Options.TimeProvider);
-        (Uri Endpoint, string? Id, ApiResponse? Response)[] asked = await Task.WhenAll(_seeds.Select(async node =>
-        {
-            AttemptResult result = await RequestAsync(node, "/v1/status", authorization, limit.Token).ConfigureAwait(false);
-            if (result.Response is { IsFromFailedProxy: false } response)
-            {
-                endpoints.Observe(node, response);
-            }
-            else if (!monitor.IsClosing)
-            {
-                endpoints.Failed(node, result.Describe());
-            }
+        (Uri Endpoint, string? Id, ApiResponse? Response)[] asked = await Task.WhenAll(
+                _seeds.Select(async node =>
+                {
+                    AttemptResult result = await RequestAsync(node, "/v1/status", authorization, limit.Token)
+                        .ConfigureAwait(false);
+                    if (result.Response is { IsFromFailedProxy: false } response)
+                    {
+                        endpoints.Observe(node, response);
+                    }
+                    else if (!monitor.IsClosing)
+                    {
+                        endpoints.Failed(node, result.Describe());
+                    }
 
-            string? id = result.Response?.ClusterId;
-            if (id is not null)
-            {
-                limit.CancelAfter(TimeoutAfterFirst);
-            }
+                    string? id = result.Response?.ClusterId;
+                    if (id is not null)
+                    {
+                        limit.CancelAfter(TimeoutAfterFirst);
+                    }
 
-            return (node.Address, id, result.Response);
-        })).ConfigureAwait(false);
+                    return (node.Address, id, result.Response);
+                })
+            )
+            .ConfigureAwait(false);
 
-        ILookup<string, Uri> clusters = asked.Where(one => one.Id is not null).ToLookup(one => one.Id!, one => one.Endpoint);
+        ILookup<string, Uri> clusters = asked
+            .Where(one => one.Id is not null)
+            .ToLookup(one => one.Id!, one => one.Endpoint);
         if (clusters.Count == 0)
         {
             return WithoutResponse(limit);
@@ -108,15 +133,24 @@ internal sealed class ClusterIdGuard(
         string id = context.Cluster.Id ?? clusters.First().Key;
         if (clusters.Count > 1 || !clusters.Contains(id))
         {
-            string memberships = string.Join("; ",
-                clusters.Select(cluster => $"{Names(cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to cluster {cluster.Key}"));
-            throw Refuse(clusters.Contains(id)
-                ? $"The endpoints belong to different clusters: {memberships}" : $"This client has talked to cluster {id}, but {memberships}");
+            string memberships = string.Join(
+                "; ",
+                clusters.Select(cluster =>
+                    $"{Names(cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to cluster {cluster.Key}"
+                )
+            );
+            throw Refuse(
+                clusters.Contains(id)
+                    ? $"The endpoints belong to different clusters: {memberships}"
+                    : $"This client has talked to cluster {id}, but {memberships}"
+            );
         }
 
         Uri[] silent = [.. asked.Where(one => one.Id is null).Select(one => one.Endpoint)];
-        ClusterIdVerdict allowed = silent.Length * 2 >= _seeds.Length && !context.Options.EndpointsAreGuesses
-            ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id, authorization).ConfigureAwait(false) : ClusterIdVerdict.All;
+        ClusterIdVerdict allowed =
+            silent.Length * 2 >= _seeds.Length && !context.Options.EndpointsAreGuesses
+                ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id, authorization).ConfigureAwait(false)
+                : ClusterIdVerdict.All;
         if (allowed == ClusterIdVerdict.All)
         {
             context.Cluster.Learn(id);
@@ -126,14 +160,22 @@ internal sealed class ClusterIdGuard(
         return allowed;
     }
 
-    /// <summary>Handles a start among a restored cluster and leaderless survivors of its source. The client adopts the source, and then follows the restore as
-    /// a running client would.</summary>
+    /// <summary>
+    /// Handles a start among a restored cluster and leaderless survivors of its source. The client adopts the source,
+    /// and then follows the restore as a running client would.
+    /// </summary>
     private bool TryFollowRestore(IEnumerable<ApiResponse> responses)
     {
         ApiResponse[] oldestFirst = [.. responses.OrderBy(response => response.RevisionOrZero)];
         string? source = oldestFirst[0].ClusterId;
-        if (!context.Cluster.MayFollow || !oldestFirst.All(
-            response => response.ClusterId == source ? !response.HasLeader : ClusterIdentity.AreRelated(response.ClusterId, source)))
+        if (
+            !context.Cluster.MayFollow
+            || !oldestFirst.All(response =>
+                response.ClusterId == source
+                    ? !response.HasLeader
+                    : ClusterIdentity.AreRelated(response.ClusterId, source)
+            )
+        )
         {
             return false;
         }
@@ -143,13 +185,23 @@ internal sealed class ClusterIdGuard(
         return _isVerified = true;
     }
 
-    /// <summary>Throws if the nodes that responded probably belong to the wrong cluster. The responding cluster is assumed to be the wrong one if at least half
-    /// of the configured endpoints are unreachable and missing from its member list.</summary>
-    private async Task<ClusterIdVerdict> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
+    /// <summary>
+    /// Throws if the nodes that responded probably belong to the wrong cluster. The responding cluster is assumed to be
+    /// the wrong one if at least half of the configured endpoints are unreachable and missing from its member list.
+    /// </summary>
+    private async Task<ClusterIdVerdict> CheckSilentEndpointsAsync(
+        Uri[] silent,
+        Uri[] responding,
+        string id,
+        string? authorization
+    )
     {
         using CancellationTokenSource limit = new(_timeout, context.Options.TimeProvider);
         NodeEndpoint node = _seeds.First(seed => seed.Address == responding[0]);
-        if ((await RequestAsync(node, "/v1/cluster", authorization, limit.Token).ConfigureAwait(false)).Response is not { IsSuccess: true } response)
+        if (
+            (await RequestAsync(node, "/v1/cluster", authorization, limit.Token).ConfigureAwait(false)).Response
+            is not { IsSuccess: true } response
+        )
         {
             return WithoutResponse(limit);
         }
@@ -164,26 +216,40 @@ internal sealed class ClusterIdGuard(
             return ClusterIdVerdict.All;
         }
 
-        // An unresponsive endpoint may still belong to a member, because a node that has just started lists some members without their client addresses.
+        // An unresponsive endpoint may still belong to a member, because a node that has just started lists some
+        // members without their client addresses.
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
         if ((nonMembers.Length - withoutAddress) * 2 < _seeds.Length)
         {
             return responding.Length * 2 > cluster.Members.Count ? ClusterIdVerdict.All
-                : string.IsNullOrEmpty(cluster.Leader) ? ClusterIdVerdict.Reads : ClusterIdVerdict.Nothing;
+                : string.IsNullOrEmpty(cluster.Leader) ? ClusterIdVerdict.Reads
+                : ClusterIdVerdict.Nothing;
         }
 
         throw Refuse(
             $"{Names(responding)} {(responding.Length == 1 ? "belongs" : "belong")} to cluster {id}, which has no member at {Names(nonMembers)}; "
-            + "no node responds there");
+                + "no node responds there"
+        );
     }
 
-    private ValueTask<AttemptResult> RequestAsync(NodeEndpoint node, string target, string? authorization, CancellationToken limit)
+    private ValueTask<AttemptResult> RequestAsync(
+        NodeEndpoint node,
+        string target,
+        string? authorization,
+        CancellationToken limit
+    )
     {
-        ClientCall call = new(ApiRequest.Get(target) with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit) { Authorization = authorization };
+        ClientCall call = new(ApiRequest.Get(target) with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit)
+        {
+            Authorization = authorization,
+        };
         return transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline));
     }
 
-    /// <summary>After a timeout, writes wait for another comparison, because a slow node of the wrong cluster would still apply them.</summary>
+    /// <summary>
+    /// After a timeout, writes wait for another comparison, because a slow node of the wrong cluster would still apply
+    /// them.
+    /// </summary>
     private ClusterIdVerdict WithoutResponse(CancellationTokenSource limit)
     {
         if (!limit.IsCancellationRequested)
@@ -196,11 +262,18 @@ internal sealed class ClusterIdGuard(
     }
 
     private static RaftStoreException Refuse(string why) =>
-        new(RaftStoreErrorCode.WrongCluster, WriteOutcome.NotApplied, why) { Type = ErrorTypes.WrongCluster, Detail = why };
+        new(RaftStoreErrorCode.WrongCluster, WriteOutcome.NotApplied, why)
+        {
+            Type = ErrorTypes.WrongCluster,
+            Detail = why,
+        };
 
-    private static string Names(IEnumerable<Uri> endpoints) => string.Join(", ", endpoints.Select(endpoint => endpoint.Authority));
+    private static string Names(IEnumerable<Uri> endpoints) =>
+        string.Join(", ", endpoints.Select(endpoint => endpoint.Authority));
 
-    private static string? AddressOf(string? address) => Uri.TryCreate(address, UriKind.Absolute, out Uri? uri) ? AddressOf(uri) : null;
+    private static string? AddressOf(string? address) =>
+        Uri.TryCreate(address, UriKind.Absolute, out Uri? uri) ? AddressOf(uri) : null;
 
-    private static string AddressOf(Uri endpoint) => endpoint.IsLoopback ? $"loopback:{endpoint.Port}" : endpoint.Authority;
+    private static string AddressOf(Uri endpoint) =>
+        endpoint.IsLoopback ? $"loopback:{endpoint.Port}" : endpoint.Authority;
 }

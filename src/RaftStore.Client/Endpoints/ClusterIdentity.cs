@@ -32,7 +32,9 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
 
     /// <summary>Whether both clusters go back to the same original cluster, through any number of restores.</summary>
     public static bool AreRelated(string? left, string? right) =>
-        left is { Length: IdDigits } && right is { Length: IdDigits } && string.CompareOrdinal(left, 0, right, 0, InheritedDigits) == 0;
+        left is { Length: IdDigits }
+        && right is { Length: IdDigits }
+        && string.CompareOrdinal(left, 0, right, 0, InheritedDigits) == 0;
 
     /// <summary>Adopts a cluster, unless the client has one already.</summary>
     public void Learn(string? id) => Interlocked.CompareExchange(ref _id, id, null);
@@ -54,7 +56,9 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
         return id is null || id == (_id ?? id);
     }
 
-    /// <summary>Says why the cluster that sent this response cannot replace the client's cluster, and what to do.</summary>
+    /// <summary>
+    /// Says why the cluster that sent this response cannot replace the client's cluster, and what to do.
+    /// </summary>
     /// <returns>Null if it can.</returns>
     public string? WhyNotFollow(ApiResponse response)
     {
@@ -64,10 +68,13 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
             {
                 var id when !AreRelated(id, _id) =>
                     "That cluster was not restored from this client's cluster. Check the endpoints, restore a backup, or restart the application to use it",
-                _ when !MayFollow => "One of them was restored from a backup, but the option ClusterId pins this client. Change or remove the option",
+                _ when !MayFollow =>
+                    "One of them was restored from a backup, but the option ClusterId pins this client. Change or remove the option",
                 var id when _replaced.Contains(id!) => "A restore has replaced that cluster. Stop its nodes",
-                _ when response.RevisionOrZero <= _revision => string.Create(CultureInfo.InvariantCulture,
-                    $"That cluster is not past revision {_revision}, which this client has seen. Stop its nodes, or restore with a higher --bump-revision"),
+                _ when response.RevisionOrZero <= _revision => string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"That cluster is not past revision {_revision}, which this client has seen. Stop its nodes, or restore with a higher --bump-revision"
+                ),
                 _ => null,
             };
         }

@@ -1,16 +1,22 @@
 namespace RaftStore.Client;
 
-/// <summary>Adds the addresses that the members advertise to the endpoints, learns the members' zones, and keeps both current.</summary>
+/// <summary>
+/// Adds the addresses that the members advertise to the endpoints, learns the members' zones, and keeps both current.
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class MemberDiscovery : IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 
-    /// <summary>How soon the member list is refreshed after a failure or an election. While a member's address is unknown, refreshes repeat with a backoff that
-    /// starts at this value.</summary>
+    /// <summary>
+    /// How soon the member list is refreshed after a failure or an election. While a member's address is unknown,
+    /// refreshes repeat with a backoff that starts at this value.
+    /// </summary>
     private static readonly TimeSpan SoonDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The refresh backoff at which the client warns, once, that it has found no member in its own zone.</summary>
+    /// <summary>
+    /// The refresh backoff at which the client warns, once, that it has found no member in its own zone.
+    /// </summary>
     private static readonly TimeSpan ZoneWarningDelay = 8 * SoonDelay;
 
     private readonly object _gate = new();
@@ -21,7 +27,10 @@ internal sealed class MemberDiscovery : IDisposable
     private TimeSpan _delay = SoonDelay;
     private bool _hasWarned;
 
-    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. While a refresh is running, its due time stays in this field.</summary>
+    /// <summary>
+    /// When the next refresh begins; null before <see cref="StartAsync"/>. While a refresh is running, its due time
+    /// stays in this field.
+    /// </summary>
     private TimeSpan? _dueAt;
 
     public MemberDiscovery(ClientContext context, RequestRunner runner)
@@ -68,17 +77,37 @@ internal sealed class MemberDiscovery : IDisposable
         TimeSpan next = _delay;
         try
         {
-            ApiRequest request = ApiRequest.Get("/v1/cluster", "discover") with { Lane = CallLane.Housekeeping, IsBackground = true };
-            ClusterStatus cluster = (await _runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false)).Read(ApiJson.Default.ClusterStatus);
+            ApiRequest request = ApiRequest.Get("/v1/cluster", "discover") with
+            {
+                Lane = CallLane.Housekeeping,
+                IsBackground = true,
+            };
+            ClusterStatus cluster = (
+                await _runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false)
+            ).Read(ApiJson.Default.ClusterStatus);
 
             // Credentials must never move from https to http.
-            string scheme = _context.Options.Endpoints.Any(seed => seed.Scheme == Uri.UriSchemeHttps) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
-            Uri[] addresses = [.. cluster.Members.Select(member => Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? address) ? address : null)
-                .Where(address => RaftStoreClientOptions.IsEndpoint(address) && address!.Scheme == scheme).OfType<Uri>()];
-            bool isComplete = cluster.Leader is not null && cluster.Members.All(member => !string.IsNullOrEmpty(member.Client));
+            string scheme = _context.Options.Endpoints.Any(seed => seed.Scheme == Uri.UriSchemeHttps)
+                ? Uri.UriSchemeHttps
+                : Uri.UriSchemeHttp;
+            Uri[] addresses =
+            [
+                .. cluster
+                    .Members.Select(member =>
+                        Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? address) ? address : null
+                    )
+                    .Where(address => RaftStoreClientOptions.IsEndpoint(address) && address!.Scheme == scheme)
+                    .OfType<Uri>(),
+            ];
+            bool isComplete =
+                cluster.Leader is not null && cluster.Members.All(member => !string.IsNullOrEmpty(member.Client));
 
-            // A node that has no leader may not know every member's address. If the member list is incomplete, keep the old addresses too.
-            _runner.Advertise(isComplete ? addresses : [.. addresses.Union(_runner.Endpoints.All.Select(node => node.Address))], cluster.Members);
+            // A node that has no leader may not know every member's address. If the member list is incomplete, keep the
+            // old addresses too.
+            _runner.Advertise(
+                isComplete ? addresses : [.. addresses.Union(_runner.Endpoints.All.Select(node => node.Address))],
+                cluster.Members
+            );
 
             // The members of a new cluster publish their zones just after the first election.
             string? zone = _context.Options.Zone;

@@ -1,7 +1,9 @@
 namespace RaftStore.Client;
 
-/// <summary>One address, and what the client knows about the node behind it. This state is only used for routing: a stale value may delay a request, but never
-/// causes a wrong response. Any thread may read these properties without a lock.</summary>
+/// <summary>
+/// One address, and what the client knows about the node behind it. This state is only used for routing: a stale value
+/// may delay a request, but never causes a wrong response. Any thread may read these properties without a lock.
+/// </summary>
 /// <param name="isSeed">True if the user gave the address; false if a member advertised it.</param>
 internal sealed class NodeEndpoint(Uri address, bool isSeed)
 {
@@ -12,13 +14,18 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
 
     public bool IsSeed { get; } = isSeed;
 
-    /// <summary>Whether requests may be sent here. An address that a member advertises is used only after it has responded to a probe.</summary>
+    /// <summary>
+    /// Whether requests may be sent here. An address that a member advertises is used only after it has responded to a
+    /// probe.
+    /// </summary>
     public bool IsVerified { get; set; } = isSeed;
 
     /// <summary>False while the node's circuit breaker is open.</summary>
     public bool IsReachable { get; set; } = isSeed;
 
-    /// <summary>False if the node is unreachable, or has lost contact with the leader that another node reports.</summary>
+    /// <summary>
+    /// False if the node is unreachable, or has lost contact with the leader that another node reports.
+    /// </summary>
     public bool IsHealthy { get; set; } = isSeed;
 
     /// <summary>How the node last failed, as a phrase that follows its address; null once it has responded.</summary>

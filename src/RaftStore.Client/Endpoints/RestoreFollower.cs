@@ -1,8 +1,15 @@
 namespace RaftStore.Client;
 
-/// <summary>Moves the client to a cluster that was restored from its own, once its own cluster has stopped serving (ADR 46).</summary>
+/// <summary>
+/// Moves the client to a cluster that was restored from its own, once its own cluster has stopped serving (ADR 46).
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class RestoreFollower(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor)
+internal sealed class RestoreFollower(
+    ClientContext context,
+    HttpTransport transport,
+    EndpointSet endpoints,
+    AttemptTimeoutMonitor monitor
+)
 {
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(250);
 
@@ -10,22 +17,31 @@ internal sealed class RestoreFollower(ClientContext context, HttpTransport trans
     private Task _check = Task.CompletedTask;
     private volatile bool _isSwitching;
 
-    /// <summary>Raised when a restored cluster serves and the client's cluster does not, and again just before the switch. From then on, the leases and the
-    /// session of the client's cluster guarantee nothing.</summary>
+    /// <summary>
+    /// Raised when a restored cluster serves and the client's cluster does not, and again just before the switch. From
+    /// then on, the leases and the session of the client's cluster guarantee nothing.
+    /// </summary>
     public event Action? Superseded;
 
     /// <summary>Whether requests must call <see cref="WaitAsync"/> first.</summary>
     public bool IsSwitching => _isSwitching;
 
-    /// <summary>Takes note of a response. If it comes from a restored cluster, this starts a check of all endpoints.</summary>
+    /// <summary>
+    /// Takes note of a response. If it comes from a restored cluster, this starts a check of all endpoints.
+    /// </summary>
     public void Observe(ApiResponse response)
     {
-        if (context.Cluster.Observe(response) || !context.Options.FollowsRestores || (response.Advice = context.Cluster.WhyNotFollow(response)) is not null)
+        if (
+            context.Cluster.Observe(response)
+            || !context.Options.FollowsRestores
+            || (response.Advice = context.Cluster.WhyNotFollow(response)) is not null
+        )
         {
             return;
         }
 
-        response.Advice = "That cluster was restored from a backup. This client switches to it once its own cluster has no leader";
+        response.Advice =
+            "That cluster was restored from a backup. This client switches to it once its own cluster has no leader";
         lock (_gate)
         {
             _check = _check.IsCompleted ? ClientRuntime.Run(CheckAsync) : _check;
@@ -38,7 +54,9 @@ internal sealed class RestoreFollower(ClientContext context, HttpTransport trans
     {
         try
         {
-            await (_isSwitching ? Volatile.Read(ref _check) : Task.CompletedTask).WaitAsync(cancellationToken).ConfigureAwait(false);
+            await (_isSwitching ? Volatile.Read(ref _check) : Task.CompletedTask)
+                .WaitAsync(cancellationToken)
+                .ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (context.Now >= call.Deadline)
         {
@@ -47,13 +65,20 @@ internal sealed class RestoreFollower(ClientContext context, HttpTransport trans
     }
 
     /// <summary>Binds the call's next attempt to the client's present cluster.</summary>
-    /// <exception cref="RaftStoreException">The previous cluster may have applied this write. A restore to a point in time keeps a write but not its
-    /// idempotency key, so a retry could apply the write twice.</exception>
+    /// <exception cref="RaftStoreException">
+    /// The previous cluster may have applied this write. A restore to a point in time keeps a write but not its
+    /// idempotency key, so a retry could apply the write twice.
+    /// </exception>
     public void Bind(ClientCall call)
     {
         string? id = call.Request.OnlyEndpoint is null ? context.Cluster.Id : null;
-        call.ClusterId = id == (call.ClusterId ?? id) || call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable ? id
-            : throw Unavailable(call, "the cluster was restored during this write, and the backup may or may not contain the write");
+        call.ClusterId =
+            id == (call.ClusterId ?? id) || call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable
+                ? id
+                : throw Unavailable(
+                    call,
+                    "the cluster was restored during this write, and the backup may or may not contain the write"
+                );
     }
 
     private static RaftStoreException Unavailable(ClientCall call, string why) =>
@@ -63,11 +88,14 @@ internal sealed class RestoreFollower(ClientContext context, HttpTransport trans
     {
         try
         {
-            for (TimeSpan? since = null; !monitor.IsClosing;)
+            for (TimeSpan? since = null; !monitor.IsClosing; )
             {
                 NodeEndpoint[] nodes = endpoints.All;
                 AttemptResult[] results = await Task.WhenAll(nodes.Select(ProbeAsync)).ConfigureAwait(false);
-                if (FindSuccessor([.. results.Select(result => result.Response).OfType<ApiResponse>()]) is not { } successor)
+                if (
+                    FindSuccessor([.. results.Select(result => result.Response).OfType<ApiResponse>()])
+                    is not { } successor
+                )
                 {
                     return;
                 }
@@ -84,7 +112,9 @@ internal sealed class RestoreFollower(ClientContext context, HttpTransport trans
                     return;
                 }
 
-                await ClientRuntime.Delay(ProbeInterval, context.Options.TimeProvider, CancellationToken.None).ConfigureAwait(false);
+                await ClientRuntime
+                    .Delay(ProbeInterval, context.Options.TimeProvider, CancellationToken.None)
+                    .ConfigureAwait(false);
             }
         }
         finally
@@ -93,9 +123,16 @@ internal sealed class RestoreFollower(ClientContext context, HttpTransport trans
         }
     }
 
-    /// <returns>A response of the newest restored cluster that serves; null if there is none, or if the client's own cluster serves.</returns>
-    private ApiResponse? FindSuccessor(ApiResponse[] responses) => responses.Any(response => context.Cluster.Observe(response) && response.HasLeader)
-        ? null : responses.Where(response => response.HasLeader && context.Cluster.WhyNotFollow(response) is null).MaxBy(response => response.RevisionOrZero);
+    /// <returns>
+    /// A response of the newest restored cluster that serves; null if there is none, or if the client's own cluster
+    /// serves.
+    /// </returns>
+    private ApiResponse? FindSuccessor(ApiResponse[] responses) =>
+        responses.Any(response => context.Cluster.Observe(response) && response.HasLeader)
+            ? null
+            : responses
+                .Where(response => response.HasLeader && context.Cluster.WhyNotFollow(response) is null)
+                .MaxBy(response => response.RevisionOrZero);
 
     private void Switch(ApiResponse successor, NodeEndpoint[] nodes, AttemptResult[] results)
     {

@@ -1,8 +1,10 @@
 namespace RaftStore.Client;
 
-/// <summary>The order in which one request tries the endpoints: each endpoint once per round. A hint about the leader is followed only if the hinted endpoint
-/// has not been tried in this round. Trying each endpoint only once keeps a request from looping between two nodes that name each other as the
-/// leader.</summary>
+/// <summary>
+/// The order in which one request tries the endpoints: each endpoint once per round. A hint about the leader is
+/// followed only if the hinted endpoint has not been tried in this round. Trying each endpoint only once keeps a
+/// request from looping between two nodes that name each other as the leader.
+/// </summary>
 internal sealed class RoundRobin(int count, int first)
 {
     private readonly bool[] _asked = new bool[count];

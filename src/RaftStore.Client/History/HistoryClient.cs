@@ -2,31 +2,55 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>Sends a time only in the first request of a call. Later pages and retried writes name revisions, whose meaning cannot change.</summary>
+/// <summary>
+/// Sends a time only in the first request of a call. Later pages and retried writes name revisions, whose meaning
+/// cannot change.
+/// </summary>
 internal sealed class HistoryClient(ClientContext context, RequestRunner runner) : IHistoryClient
 {
-    /// <summary>The extra time for a revert. If a node responds with a timeout meanwhile, the retry gets the first attempt's result.</summary>
+    /// <summary>
+    /// The extra time for a revert. If a node responds with a timeout meanwhile, the retry gets the first attempt's
+    /// result.
+    /// </summary>
     private static readonly TimeSpan RevertTime = TimeSpan.FromMinutes(1);
 
     public async Task<ResolvedMoment> ResolveAsync(
-        Moment? moment, ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default)
+        Moment? moment,
+        ReadConsistency consistency = ReadConsistency.Linearizable,
+        CancellationToken cancellationToken = default
+    )
     {
         RequestTarget target = new RequestTarget("/v1/revision").Add("at", Fix(moment));
-        ApiResponse response = await GetAsync("resolve", target, consistency, 0, cancellationToken).ConfigureAwait(false);
+        ApiResponse response = await GetAsync("resolve", target, consistency, 0, cancellationToken)
+            .ConfigureAwait(false);
         MomentResponse found = response.Read(ApiJson.Default.MomentResponse);
-        return new ResolvedMoment { Revision = found.Revision, CompactedRevision = found.CompactedRevision, NextChangeTime = found.NextChangeTime };
+        return new ResolvedMoment
+        {
+            Revision = found.Revision,
+            CompactedRevision = found.CompactedRevision,
+            NextChangeTime = found.NextChangeTime,
+        };
     }
 
     public async IAsyncEnumerable<RevisionSummary> LogAsync(
-        KeyRange range, LogOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        KeyRange range,
+        LogOptions? options = null,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         options ??= new LogOptions();
         (Moment? since, Moment? until, long? next) = (Fix(options.Since), Fix(options.Until), null);
         do
         {
-            RequestTarget target = RequestTarget.Of("/v1/changes", range).Add("since", since).Add("until", until)
-                .Add("limit", options.PageSize).Add("changes", options.MaxChanges).Add("min_deletes", options.MinDeletes);
-            ApiResponse response = await GetAsync("log", target, options.Consistency, next ?? 0, cancellationToken).ConfigureAwait(false);
+            RequestTarget target = RequestTarget
+                .Of("/v1/changes", range)
+                .Add("since", since)
+                .Add("until", until)
+                .Add("limit", options.PageSize)
+                .Add("changes", options.MaxChanges)
+                .Add("min_deletes", options.MinDeletes);
+            ApiResponse response = await GetAsync("log", target, options.Consistency, next ?? 0, cancellationToken)
+                .ConfigureAwait(false);
             if (since is null && next is not null && response.Code == RaftStoreErrorCode.Compacted)
             {
                 // A compaction has dropped the rest, so the history ends here.
@@ -39,60 +63,106 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
                 yield return ToSummary(revision);
             }
 
-            (since, until, next) = (since is null ? null : Moment.FromRevision(page.Since), Moment.FromRevision(page.Next ?? 0), page.Next);
-        }
-        while (next is not null);
+            (since, until, next) = (
+                since is null ? null : Moment.FromRevision(page.Since),
+                Moment.FromRevision(page.Next ?? 0),
+                page.Next
+            );
+        } while (next is not null);
     }
 
     public async IAsyncEnumerable<EntryDifference> DiffAsync(
-        KeyRange range, Moment from, DiffOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        KeyRange range,
+        Moment from,
+        DiffOptions? options = null,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(from);
         options ??= new DiffOptions();
         (Moment? start, Moment? end, string? cursor, long newest) = (Fix(from), Fix(options.To), null, 0);
         do
         {
-            RequestTarget target = RequestTarget.Of("/v1/diff", range).Add("from", start).Add("to", end)
-                .Add("limit", options.PageSize).AddFlag("keys_only", options.KeysOnly);
+            RequestTarget target = RequestTarget
+                .Of("/v1/diff", range)
+                .Add("from", start)
+                .Add("to", end)
+                .Add("limit", options.PageSize)
+                .AddFlag("keys_only", options.KeysOnly);
             target = cursor is null ? target : target.Add("cursor", Uri.EscapeDataString(cursor));
-            ApiResponse response = await GetAsync("diff", target, options.Consistency, newest, cancellationToken).ConfigureAwait(false);
+            ApiResponse response = await GetAsync("diff", target, options.Consistency, newest, cancellationToken)
+                .ConfigureAwait(false);
             DiffResponse page = response.Read(ApiJson.Default.DiffResponse);
             foreach ((KvItem? before, KvItem? after) in page.Changes)
             {
                 KvItem item = before ?? after ?? throw response.Malformed("a difference has no item");
-                yield return new EntryDifference { Key = item.Key, Before = StoreEntry.OrNull(before), After = StoreEntry.OrNull(after) };
+                yield return new EntryDifference
+                {
+                    Key = item.Key,
+                    Before = StoreEntry.OrNull(before),
+                    After = StoreEntry.OrNull(after),
+                };
             }
 
-            (start, end, cursor, newest) = (Moment.FromRevision(page.From), Moment.FromRevision(page.To), page.Cursor, Math.Max(page.From, page.To));
-        }
-        while (cursor is not null);
+            (start, end, cursor, newest) = (
+                Moment.FromRevision(page.From),
+                Moment.FromRevision(page.To),
+                page.Cursor,
+                Math.Max(page.From, page.To)
+            );
+        } while (cursor is not null);
     }
 
-    public Task<RevertResult> PreviewRevertAsync(KeyRange range, Moment to, CancellationToken cancellationToken = default)
+    public Task<RevertResult> PreviewRevertAsync(
+        KeyRange range,
+        Moment to,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(to);
         return PreviewAsync(RevertTarget(range).Add("to", Fix(to)), cancellationToken);
     }
 
-    public async Task<RevertResult> RevertAsync(KeyRange range, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<RevertResult> RevertAsync(
+        KeyRange range,
+        Moment to,
+        RevertOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(to);
-        long revision = to.Revision ?? (await ResolveAsync(to, cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        long revision = to.Revision
+            ?? (await ResolveAsync(to, cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
         RevertRequest body = new(revision.ToString(CultureInfo.InvariantCulture), options?.UnchangedSince);
         return await ApplyAsync(range, body, revision, options, cancellationToken).ConfigureAwait(false);
     }
 
-    public Task<RevertResult> PreviewUndoAsync(long revision, ByteSequence prefix = default, CancellationToken cancellationToken = default) =>
-        PreviewAsync(RevertTarget(KeyRange.Prefix(prefix)).Add("undo", revision), cancellationToken);
+    public Task<RevertResult> PreviewUndoAsync(
+        long revision,
+        ByteSequence prefix = default,
+        CancellationToken cancellationToken = default
+    ) => PreviewAsync(RevertTarget(KeyRange.Prefix(prefix)).Add("undo", revision), cancellationToken);
 
     public Task<RevertResult> UndoAsync(
-        long revision, ByteSequence prefix = default, RevertOptions? options = null, CancellationToken cancellationToken = default) =>
-        ApplyAsync(KeyRange.Prefix(prefix), new RevertRequest(To: null, options?.UnchangedSince, revision), revision - 1, options, cancellationToken);
+        long revision,
+        ByteSequence prefix = default,
+        RevertOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) =>
+        ApplyAsync(
+            KeyRange.Prefix(prefix),
+            new RevertRequest(To: null, options?.UnchangedSince, revision),
+            revision - 1,
+            options,
+            cancellationToken
+        );
 
     /// <summary>The moment of a read's options, with an age turned into a time; null for none.</summary>
     /// <exception cref="ArgumentException">The options have a revision too.</exception>
     public Moment? MomentOf(Moment? at, long? revision) =>
-        at is not null && revision is not null ? throw new ArgumentException("Set either Revision or At, not both.") : Fix(at);
+        at is not null && revision is not null
+            ? throw new ArgumentException("Set either Revision or At, not both.")
+            : Fix(at);
 
     private static RequestTarget RevertTarget(KeyRange range)
     {
@@ -104,15 +174,26 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
         return new RequestTarget("/v1/revert").AddBytes(range.IsOneKey ? "key" : "prefix", range.Start.Span);
     }
 
-    private static RevisionSummary ToSummary(RevisionChanges revision) => new()
-    {
-        Revision = revision.Revision,
-        Info = revision.Time is { } time ? new ChangeInfo(time, revision.Author, revision.AuthorKind, revision.TimeInDoubt) : null,
-        Puts = revision.Puts,
-        Deletes = revision.Deletes,
-        CommonPrefix = revision.CommonPrefix ?? [],
-        Changes = [.. revision.Changes.Select(change => new ChangeSummary { Kind = Watcher.KindOf(change.Type), Key = change.Key, Version = change.Version })],
-    };
+    private static RevisionSummary ToSummary(RevisionChanges revision) =>
+        new()
+        {
+            Revision = revision.Revision,
+            Info = revision.Time is { } time
+                ? new ChangeInfo(time, revision.Author, revision.AuthorKind, revision.TimeInDoubt)
+                : null,
+            Puts = revision.Puts,
+            Deletes = revision.Deletes,
+            CommonPrefix = revision.CommonPrefix ?? [],
+            Changes =
+            [
+                .. revision.Changes.Select(change => new ChangeSummary
+                {
+                    Kind = Watcher.KindOf(change.Type),
+                    Key = change.Key,
+                    Version = change.Version,
+                }),
+            ],
+        };
 
     private static RevertResult ToResult(ApiResponse response, bool isApplied)
     {
@@ -130,9 +211,18 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     }
 
     private async Task<RevertResult> PreviewAsync(RequestTarget target, CancellationToken caller) =>
-        ToResult(await GetAsync("revert-preview", target, ReadConsistency.Linearizable, 0, caller).ConfigureAwait(false), isApplied: false);
+        ToResult(
+            await GetAsync("revert-preview", target, ReadConsistency.Linearizable, 0, caller).ConfigureAwait(false),
+            isApplied: false
+        );
 
-    private async Task<RevertResult> ApplyAsync(KeyRange range, RevertRequest body, long to, RevertOptions? options, CancellationToken caller)
+    private async Task<RevertResult> ApplyAsync(
+        KeyRange range,
+        RevertRequest body,
+        long to,
+        RevertOptions? options,
+        CancellationToken caller
+    )
     {
         ApiRequest request = ApiRequest.Write(HttpMethod.Post, RevertTarget(range).ToString(), "revert") with
         {
@@ -141,18 +231,42 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
             Fence = options?.Fence ?? context.Options.Fence,
             Wait = RevertTime,
         };
-        ApiResponse response = await runner.RunAsync(request.WithJson(body, ApiJson.Default.RevertRequest), caller).ConfigureAwait(false);
+        ApiResponse response = await runner
+            .RunAsync(request.WithJson(body, ApiJson.Default.RevertRequest), caller)
+            .ConfigureAwait(false);
         return response.Code == RaftStoreErrorCode.ConditionFailed
-            ? new RevertResult { Applied = false, Revision = response.RevisionOrZero, To = to } : ToResult(response, isApplied: true);
+            ? new RevertResult
+            {
+                Applied = false,
+                Revision = response.RevisionOrZero,
+                To = to,
+            }
+            : ToResult(response, isApplied: true);
     }
 
-    /// <summary>Turns an age into a time by this machine's clock, because a node's clock may be the one that is wrong.</summary>
+    /// <summary>
+    /// Turns an age into a time by this machine's clock, because a node's clock may be the one that is wrong.
+    /// </summary>
     private Moment? Fix(Moment? moment) => moment?.Fix(context.Options.TimeProvider.GetUtcNow());
 
-    /// <param name="minRevision">The revision of earlier pages, which another node may lack in a stale read; 0 for the first page.</param>
-    private ValueTask<ApiResponse> GetAsync(string operation, RequestTarget target, ReadConsistency consistency, long minRevision, CancellationToken caller)
+    /// <param name="minRevision">
+    /// The revision of earlier pages, which another node may lack in a stale read; 0 for the first page.
+    /// </param>
+    private ValueTask<ApiResponse> GetAsync(
+        string operation,
+        RequestTarget target,
+        ReadConsistency consistency,
+        long minRevision,
+        CancellationToken caller
+    )
     {
-        target.Add(new ReadOptions { Consistency = consistency, MinRevision = consistency == ReadConsistency.Stale ? minRevision : 0 });
+        target.Add(
+            new ReadOptions
+            {
+                Consistency = consistency,
+                MinRevision = consistency == ReadConsistency.Stale ? minRevision : 0,
+            }
+        );
         return runner.RunAsync(ApiRequest.Read(target.ToString(), operation, consistency), caller);
     }
 }

@@ -3,11 +3,16 @@ namespace RaftStore.Client;
 /// <summary>Options of a revert.</summary>
 public sealed class RevertOptions
 {
-    /// <summary>The revert is not applied if the prefix has changed after this revision, apart from keys with a lease. Pass the
-    /// <see cref="RevertResult.Revision"/> of the preview; null for no condition.</summary>
+    /// <summary>
+    /// The revert is not applied if the prefix has changed after this revision, apart from keys with a lease. Pass the
+    /// <see cref="RevertResult.Revision"/> of the preview; null for no condition.
+    /// </summary>
     public long? UnchangedSince { get; init; }
 
-    /// <summary>As <see cref="PutOptions.IdempotencyKey"/>. Give the moment as a revision, because an age means another revision in a later call.</summary>
+    /// <summary>
+    /// As <see cref="PutOptions.IdempotencyKey"/>. Give the moment as a revision, because an age means another revision
+    /// in a later call.
+    /// </summary>
     public string? IdempotencyKey { get; init; }
 
     /// <inheritdoc cref="PutOptions.Fence"/>
@@ -17,11 +22,16 @@ public sealed class RevertOptions
 /// <summary>What a revert has done, or would do.</summary>
 public sealed class RevertResult
 {
-    /// <summary>False for a preview, and if a key changed after the revision of the condition. In that case, the counts are 0. It is true even if
-    /// every key was left alone; <see cref="Puts"/> and <see cref="Deletes"/> say what has changed.</summary>
+    /// <summary>
+    /// False for a preview, and if a key changed after the revision of the condition. In that case, the counts are 0.
+    /// It is true even if every key was left alone; <see cref="Puts"/> and <see cref="Deletes"/> say what has changed.
+    /// </summary>
     public required bool Applied { get; init; }
 
-    /// <summary>For a preview, the revision that it describes. Otherwise the store's revision after the call, which is new if any key changed.</summary>
+    /// <summary>
+    /// For a preview, the revision that it describes. Otherwise the store's revision after the call, which is new if
+    /// any key changed.
+    /// </summary>
     public required long Revision { get; init; }
 
     /// <summary>The revision to return to.</summary>

@@ -37,10 +37,15 @@ public sealed class RevisionSummary
     /// <summary>The number of deleted and expired keys.</summary>
     public long Deletes { get; init; }
 
-    /// <summary>The first <see cref="LogOptions.MaxChanges"/> changes, in the order in which they were made. Very long keys shorten the list.</summary>
+    /// <summary>
+    /// The first <see cref="LogOptions.MaxChanges"/> changes, in the order in which they were made. Very long keys
+    /// shorten the list.
+    /// </summary>
     public required IReadOnlyList<ChangeSummary> Changes { get; init; }
 
-    /// <summary>The longest prefix that all counted keys share; empty if <see cref="Changes"/> lists them all.</summary>
+    /// <summary>
+    /// The longest prefix that all counted keys share; empty if <see cref="Changes"/> lists them all.
+    /// </summary>
     public ByteSequence CommonPrefix { get; init; }
 }
 

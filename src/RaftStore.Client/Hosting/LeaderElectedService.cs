@@ -4,21 +4,30 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>Campaigns for leadership, and runs a new instance of the application's service each time it wins. This class never resigns or campaigns while the
-/// application's service may still be running.</summary>
+/// <summary>
+/// Campaigns for leadership, and runs a new instance of the application's service each time it wins. This class never
+/// resigns or campaigns while the application's service may still be running.
+/// </summary>
 internal sealed class LeaderElectedService(
-    string name, LeaderElectionOptions options, IServiceProvider services, Func<IServiceProvider, IHostedService> createService) : BackgroundService
+    string name,
+    LeaderElectionOptions options,
+    IServiceProvider services,
+    Func<IServiceProvider, IHostedService> createService
+) : BackgroundService
 {
     /// <summary>The interval between log messages about a service that fails to stop.</summary>
     private static readonly TimeSpan OverdueInterval = TimeSpan.FromSeconds(5);
 
-    // The client outlives this service, because it is created first and the DI container disposes of services in reverse order.
+    // The client outlives this service, because it is created first and the DI container disposes of services in
+    // reverse order.
     private readonly IRaftStoreClient _client = services.GetRaftStoreClient(options.ClientKey);
     private readonly ILogger _log = services.GetRequiredService<ILogger<LeaderElectedService>>();
     private readonly TimeProvider _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
 
-    /// <summary>Cancelled when the host stops waiting for the service to stop. This token source is never disposed of, because the application's service may
-    /// outlive this object.</summary>
+    /// <summary>
+    /// Cancelled when the host stops waiting for the service to stop. This token source is never disposed of, because
+    /// the application's service may outlive this object.
+    /// </summary>
     private readonly CancellationTokenSource _hostGaveUp = new();
 
     /// <summary>The current leadership; set only while the application's service may be running.</summary>
@@ -44,7 +53,9 @@ internal sealed class LeaderElectedService(
             bool hasFailed = true;
             try
             {
-                ILeadership leadership = await _client.Elections.CampaignAsync(name, options.Identity, campaign, stoppingToken).ConfigureAwait(false);
+                ILeadership leadership = await _client
+                    .Elections.CampaignAsync(name, options.Identity, campaign, stoppingToken)
+                    .ConfigureAwait(false);
                 await using (leadership.ConfigureAwait(false))
                 {
                     hasFailed = !await LeadAsync(leadership, stoppingToken).ConfigureAwait(false);
@@ -58,7 +69,8 @@ internal sealed class LeaderElectedService(
                 }
             }
 
-            await Task.Delay(hasFailed ? options.RetryDelay : TimeSpan.Zero, _time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(hasFailed ? options.RetryDelay : TimeSpan.Zero, _time, stoppingToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -67,31 +79,42 @@ internal sealed class LeaderElectedService(
     private async Task<bool> LeadAsync(ILeadership leadership, CancellationToken shutdown)
     {
         LeaderLog.Elected(_log, name, leadership.Fence.Token);
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost, shutdown);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(
+            leadership.Lost,
+            shutdown
+        );
 
-        // A BackgroundService cancels its stopping token when the token passed to StartAsync is cancelled. StartAsync gets the token below, so that losing
-        // leadership stops the service at once.
+        // A BackgroundService cancels its stopping token when the token passed to StartAsync is cancelled. StartAsync
+        // gets the token below, so that losing leadership stops the service at once.
         using CancellationTokenSource abort = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost);
-        using ITimer overdue = _time.CreateTimer(_ => LeaderLog.StopOverdue(_log, name), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        using CancellationTokenRegistration arming = ended.Token.Register(() => overdue.Change(OverdueInterval, OverdueInterval));
+        using ITimer overdue = _time.CreateTimer(
+            _ => LeaderLog.StopOverdue(_log, name),
+            null,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
+        using CancellationTokenRegistration arming = ended.Token.Register(() =>
+            overdue.Change(OverdueInterval, OverdueInterval)
+        );
         AsyncServiceScope scope = services.CreateAsyncScope();
         IHostedService? service = null;
         Exception? failure = null;
         Interlocked.Exchange(ref _active, leadership);
 
         await StepAsync(async () =>
-        {
-            shutdown.ThrowIfCancellationRequested();
-            leadership.Lost.ThrowIfCancellationRequested();
-            scope.ServiceProvider.GetRequiredService<LeaderTerm>().Begin(leadership);
-            service = createService(scope.ServiceProvider);
-            using (shutdown.Register(abort.Cancel))
             {
-                await StartServiceAsync(service, abort.Token).ConfigureAwait(false);
-            }
+                shutdown.ThrowIfCancellationRequested();
+                leadership.Lost.ThrowIfCancellationRequested();
+                scope.ServiceProvider.GetRequiredService<LeaderTerm>().Begin(leadership);
+                service = createService(scope.ServiceProvider);
+                using (shutdown.Register(abort.Cancel))
+                {
+                    await StartServiceAsync(service, abort.Token).ConfigureAwait(false);
+                }
 
-            await WaitForEndAsync(service, ended.Token).ConfigureAwait(false);
-        }).ConfigureAwait(false);
+                await WaitForEndAsync(service, ended.Token).ConfigureAwait(false);
+            })
+            .ConfigureAwait(false);
 
         if (leadership.Lost.IsCancellationRequested && !shutdown.IsCancellationRequested)
         {
@@ -99,21 +122,26 @@ internal sealed class LeaderElectedService(
         }
 
         await StepAsync(ended.CancelAsync).ConfigureAwait(false);
-        await StepAsync(() => (service as IHostedLifecycleService)?.StoppingAsync(_hostGaveUp.Token)).ConfigureAwait(false);
+        await StepAsync(() => (service as IHostedLifecycleService)?.StoppingAsync(_hostGaveUp.Token))
+            .ConfigureAwait(false);
         await StepAsync(() => service?.StopAsync(_hostGaveUp.Token)).ConfigureAwait(false);
         await StepAsync(abort.CancelAsync).ConfigureAwait(false);
         await StepAsync(() => (service as BackgroundService)?.ExecuteTask).ConfigureAwait(false);
-        await StepAsync(() => (service as IHostedLifecycleService)?.StoppedAsync(_hostGaveUp.Token)).ConfigureAwait(false);
+        await StepAsync(() => (service as IHostedLifecycleService)?.StoppedAsync(_hostGaveUp.Token))
+            .ConfigureAwait(false);
         await StepAsync(() => scope.DisposeAsync().AsTask()).ConfigureAwait(false);
         Interlocked.Exchange(ref _active, null);
         LeaderLog.TermEnded(_log, name);
         return failure is null;
 
         // Check the source tokens too, because a linked token is cancelled slightly later than its sources.
-        bool IsOver() => ended.IsCancellationRequested || shutdown.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
+        bool IsOver() =>
+            ended.IsCancellationRequested
+            || shutdown.IsCancellationRequested
+            || leadership.Lost.IsCancellationRequested;
 
-        // Runs one step of starting or stopping the service; a failure does not prevent later steps. Steps run on the thread pool, so application code never
-        // blocks the thread that signals lost leadership.
+        // Runs one step of starting or stopping the service; a failure does not prevent later steps. Steps run on the
+        // thread pool, so application code never blocks the thread that signals lost leadership.
         async Task StepAsync(Func<Task?> step)
         {
             try
@@ -156,8 +184,11 @@ internal sealed class LeaderElectedService(
         await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
     }
 
-    /// <summary>Abandons the lease: stops renewing it, but does not revoke it. The process then has one TTL to exit before another instance is elected.
-    /// Revoking the lease, as disposing of the client normally does, would give up leadership while the service is still running.</summary>
+    /// <summary>
+    /// Abandons the lease: stops renewing it, but does not revoke it. The process then has one TTL to exit before
+    /// another instance is elected. Revoking the lease, as disposing of the client normally does, would give up
+    /// leadership while the service is still running.
+    /// </summary>
     private void GiveUp()
     {
         if (Interlocked.Exchange(ref _active, null) is { } leadership)

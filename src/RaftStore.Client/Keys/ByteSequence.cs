@@ -3,8 +3,10 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Client;
 
-/// <summary>A key or a value. Strings (as UTF-8), byte arrays and <see cref="ReadOnlyMemory{T}"/> convert implicitly to this type. Compares in byte
-/// order.</summary>
+/// <summary>
+/// A key or a value. Strings (as UTF-8), byte arrays and <see cref="ReadOnlyMemory{T}"/> convert implicitly to this
+/// type. Compares in byte order.
+/// </summary>
 /// <remarks>Bytes are not copied, so do not change them during a call.</remarks>
 public readonly struct ByteSequence(ReadOnlyMemory<byte> bytes) : IEquatable<ByteSequence>, IComparable<ByteSequence>
 {
@@ -26,7 +28,8 @@ public readonly struct ByteSequence(ReadOnlyMemory<byte> bytes) : IEquatable<Byt
 
     /// <summary>Wraps an array.</summary>
     /// <exception cref="ArgumentNullException">The array is null.</exception>
-    public static implicit operator ByteSequence(byte[] bytes) => new(bytes ?? throw new ArgumentNullException(nameof(bytes)));
+    public static implicit operator ByteSequence(byte[] bytes) =>
+        new(bytes ?? throw new ArgumentNullException(nameof(bytes)));
 
     /// <summary>Wraps bytes.</summary>
     public static implicit operator ByteSequence(ReadOnlyMemory<byte> bytes) => new(bytes);

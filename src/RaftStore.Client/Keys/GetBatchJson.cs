@@ -4,8 +4,10 @@ using System.Text.Json;
 
 namespace RaftStore.Client;
 
-/// <summary>The JSON of a transaction that only gets keys. It is written and read without the serializer, which would create five objects for each
-/// key.</summary>
+/// <summary>
+/// The JSON of a transaction that only gets keys. It is written and read without the serializer, which would create
+/// five objects for each key.
+/// </summary>
 internal static class GetBatchJson
 {
     /// <summary>The depth of <c>items</c> in <c>{"responses":[{"get":{"items":[…]}}]}</c>.</summary>
@@ -19,7 +21,12 @@ internal static class GetBatchJson
         for (int i = 0; i < keys.Length; i++)
         {
             json.Write(i == 0 ? "{\"get\":{\"key\":\""u8 : ",{\"get\":{\"key\":\""u8);
-            Base64.EncodeToUtf8(keys[i].Span, json.GetSpan(Base64.GetMaxEncodedToUtf8Length(keys[i].Length)), out _, out int written);
+            Base64.EncodeToUtf8(
+                keys[i].Span,
+                json.GetSpan(Base64.GetMaxEncodedToUtf8Length(keys[i].Length)),
+                out _,
+                out int written
+            );
             json.Advance(written);
             json.Write("\"}}"u8);
         }
@@ -36,13 +43,22 @@ internal static class GetBatchJson
         Utf8JsonReader json = new(response);
         while (json.Read())
         {
-            if (json is { TokenType: JsonTokenType.PropertyName, CurrentDepth: ItemsDepth } && json.ValueTextEquals("items"u8) && json.Read() && json.Read())
+            if (
+                json is { TokenType: JsonTokenType.PropertyName, CurrentDepth: ItemsDepth }
+                && json.ValueTextEquals("items"u8)
+                && json.Read()
+                && json.Read()
+            )
             {
-                entries.Add(json.TokenType == JsonTokenType.StartObject ? ReadItem(ref json, keys[entries.Count]) : null);
+                entries.Add(
+                    json.TokenType == JsonTokenType.StartObject ? ReadItem(ref json, keys[entries.Count]) : null
+                );
             }
         }
 
-        return entries.Count == keys.Length ? entries : throw new JsonException($"The response has {entries.Count} results for {keys.Length} keys.");
+        return entries.Count == keys.Length
+            ? entries
+            : throw new JsonException($"The response has {entries.Count} results for {keys.Length} keys.");
     }
 
     private static StoreEntry ReadItem(ref Utf8JsonReader json, ByteSequence key)
@@ -80,6 +96,12 @@ internal static class GetBatchJson
             json.Skip();
         }
 
-        return new StoreEntry(key, value) { CreateRevision = created, ModRevision = modified, Version = version, Lease = lease };
+        return new StoreEntry(key, value)
+        {
+            CreateRevision = created,
+            ModRevision = modified,
+            Version = version,
+            Lease = lease,
+        };
     }
 }

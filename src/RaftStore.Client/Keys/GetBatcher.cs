@@ -1,16 +1,25 @@
 namespace RaftStore.Client;
 
-/// <summary>Combines concurrent linearizable gets. While a few requests are in flight, further gets are queued, and then sent as read-only transactions. The
-/// gets stay linearizable, because a transaction is sent after all of them began. No get is delayed by a timer to fill a batch. If a batch fails, its gets
-/// are retried separately.</summary>
+/// <summary>
+/// Combines concurrent linearizable gets. While a few requests are in flight, further gets are queued, and then sent as
+/// read-only transactions. The gets stay linearizable, because a transaction is sent after all of them began. No get is
+/// delayed by a timer to fill a batch. If a batch fails, its gets are retried separately.
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
 /// <param name="send">Sends one get, with a time limit.</param>
-internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<ByteSequence, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
+internal sealed class GetBatcher(
+    ClientContext context,
+    RequestRunner runner,
+    Func<ByteSequence, TimeSpan, CancellationToken, Task<StoreEntry?>> send
+)
 {
     /// <summary>The maximum number of requests in flight before further gets are queued.</summary>
     private const int MaxInFlight = 2;
 
-    /// <summary>This many queued gets are sent at once, without waiting for a response. So a burst from idle takes one round trip instead of two.</summary>
+    /// <summary>
+    /// This many queued gets are sent at once, without waiting for a response. So a burst from idle takes one round
+    /// trip instead of two.
+    /// </summary>
     private const int EarlyBatchKeys = 64;
 
     /// <summary>The maximum number of requests in flight, including early batches.</summary>
@@ -19,15 +28,22 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     /// <summary>The server's limit of operations in a transaction.</summary>
     private const int MaxKeys = 128;
 
-    /// <summary>The maximum number of queued gets. Further gets are sent separately, and the <see cref="CallQueue"/> limits how long they wait.</summary>
+    /// <summary>
+    /// The maximum number of queued gets. Further gets are sent separately, and the <see cref="CallQueue"/> limits how
+    /// long they wait.
+    /// </summary>
     private const int MaxQueued = 256 * MaxKeys;
 
-    /// <summary>The size limit of a key or value in a batch. A large key or value gains nothing from batching, and would delay the other gets in its
-    /// batch.</summary>
+    /// <summary>
+    /// The size limit of a key or value in a batch. A large key or value gains nothing from batching, and would delay
+    /// the other gets in its batch.
+    /// </summary>
     private const int MaxItemBytes = 8 << 10;
 
-    /// <summary>The size limit of a batch's response. If the response is larger, the batch fails and its gets are sent separately, which is faster for large
-    /// values.</summary>
+    /// <summary>
+    /// The size limit of a batch's response. If the response is larger, the batch fails and its gets are sent
+    /// separately, which is faster for large values.
+    /// </summary>
     private const int MaxResponseBytes = 2 * MaxKeys * MaxItemBytes;
 
     /// <summary>How long batching is paused after a get returns a large value, or after a batch fails.</summary>
@@ -56,7 +72,8 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         StoreEntry? entry = null;
         try
         {
-            return entry = await send(key, ClientContext.Max(Left(startedAt), AttemptTimeoutMonitor.Tick), caller).ConfigureAwait(false);
+            return entry = await send(key, ClientContext.Max(Left(startedAt), AttemptTimeoutMonitor.Tick), caller)
+                .ConfigureAwait(false);
         }
         finally
         {
@@ -67,8 +84,12 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>The time that a get has left. As in the <see cref="CallQueue"/>, waiting does not count while the batches ahead succeed.</summary>
-    private TimeSpan Left(TimeSpan startedAt) => context.Options.Timeout - (context.Now - ClientContext.Max(startedAt, _servedAt));
+    /// <summary>
+    /// The time that a get has left. As in the <see cref="CallQueue"/>, waiting does not count while the batches ahead
+    /// succeed.
+    /// </summary>
+    private TimeSpan Left(TimeSpan startedAt) =>
+        context.Options.Timeout - (context.Now - ClientContext.Max(startedAt, _servedAt));
 
     /// <param name="early">A batch to send now; null for none.</param>
     /// <returns>The queued get; null if the get must be sent separately.</returns>
@@ -83,8 +104,14 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
                 return null;
             }
 
-            // Bypass the queue if the key is empty or too long, the queue is full, batching is paused, or the requests in flight have stalled.
-            if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxQueued || now < _pausedUntil || now - _sentAt > AttemptTimeoutMonitor.StallTime)
+            // Bypass the queue if the key is empty or too long, the queue is full, batching is paused, or the requests
+            // in flight have stalled.
+            if (
+                key.Length is 0 or > MaxItemBytes
+                || _queue.Count == MaxQueued
+                || now < _pausedUntil
+                || now - _sentAt > AttemptTimeoutMonitor.StallTime
+            )
             {
                 return null;
             }
@@ -100,8 +127,10 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>Dequeues the next batch of gets when a request finishes. If no gets are queued, this method decrements the number of requests in
-    /// flight.</summary>
+    /// <summary>
+    /// Dequeues the next batch of gets when a request finishes. If no gets are queued, this method decrements the
+    /// number of requests in flight.
+    /// </summary>
     /// <returns>The gets to send now; null if there are none.</returns>
     private List<Waiter>? Leave(bool pauses)
     {
@@ -150,12 +179,24 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         try
         {
             ByteSequence[] keys = [.. batch.Select(waiter => waiter.Key)];
-            ApiRequest request = ApiRequest.Read("/v1/txn", "get-batch") with { Method = HttpMethod.Post, ContentType = ApiRequest.Json };
-            request = request with { Body = GetBatchJson.Write(keys), IsBackground = true, MaxResponseBytes = MaxResponseBytes };
+            ApiRequest request = ApiRequest.Read("/v1/txn", "get-batch") with
+            {
+                Method = HttpMethod.Post,
+                ContentType = ApiRequest.Json,
+            };
+            request = request with
+            {
+                Body = GetBatchJson.Write(keys),
+                IsBackground = true,
+                MaxResponseBytes = MaxResponseBytes,
+            };
 
-            // Give the batch only half of the remaining timeout, to leave time for sending the gets separately if it fails.
+            // Give the batch only half of the remaining timeout, to leave time for sending the gets separately if it
+            // fails.
             TimeSpan timeout = Left(batch[0].StartedAt) / 2;
-            ApiResponse response = await runner.RunAsync(request, timeout, CancellationToken.None).ConfigureAwait(false);
+            ApiResponse response = await runner
+                .RunAsync(request, timeout, CancellationToken.None)
+                .ConfigureAwait(false);
             List<StoreEntry?> entries = GetBatchJson.Read(response.EnsureSuccess().Body, keys);
             for (int i = 0; i < batch.Count; i++)
             {
@@ -172,8 +213,11 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>A queued get. If the get's batch succeeds, <see cref="Entry"/> is set and the task completes with true.</summary>
-    private sealed class Waiter(ByteSequence key, TimeSpan startedAt) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    /// <summary>
+    /// A queued get. If the get's batch succeeds, <see cref="Entry"/> is set and the task completes with true.
+    /// </summary>
+    private sealed class Waiter(ByteSequence key, TimeSpan startedAt)
+        : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public ByteSequence Key => key;
 

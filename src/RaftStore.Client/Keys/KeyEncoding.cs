@@ -4,15 +4,18 @@ using System.Text.Unicode;
 
 namespace RaftStore.Client;
 
-/// <summary>Encodes keys for use in request URLs. Normally the key is part of the URL path, as in <c>/v1/kv/a/b</c>. A key that a proxy might
-/// alter is sent as base64url in the <c>key64</c> parameter.</summary>
-/// <remarks>Proxies may remove <c>.</c> and <c>..</c> segments, merge empty segments, reject or rewrite control characters and backslashes, and re-encode bytes
-/// that are not UTF-8.
+/// <summary>
+/// Encodes keys for use in request URLs. Normally the key is part of the URL path, as in <c>/v1/kv/a/b</c>. A key that
+/// a proxy might alter is sent as base64url in the <c>key64</c> parameter.
+/// </summary>
+/// <remarks>Proxies may remove <c>.</c> and <c>..</c> segments, merge empty segments, reject or rewrite control
+/// characters and backslashes, and re-encode bytes that are not UTF-8.
 /// </remarks>
 internal static class KeyEncoding
 {
-    private static readonly SearchValues<byte> Unreserved =
-        SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/"u8);
+    private static readonly SearchValues<byte> Unreserved = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/"u8
+    );
 
     /// <summary>The request target of one key.</summary>
     /// <exception cref="ArgumentException">The key is empty.</exception>
@@ -26,11 +29,12 @@ internal static class KeyEncoding
         return IsPlain(key) ? $"/v1/kv/{PercentEncode(key)}" : $"/v1/kv?key64={ToBase64Url(key)}";
     }
 
-    /// <summary>Encodes bytes as a query value. Also returns the suffix for the parameter's name: "64" for base64url, otherwise empty.</summary>
+    /// <summary>
+    /// Encodes bytes as a query value. Also returns the suffix for the parameter's name: "64" for base64url, otherwise
+    /// empty.
+    /// </summary>
     public static (string Suffix, string Value) QueryValue(ReadOnlySpan<byte> bytes) =>
-        IsPlain(bytes) || IsPlainButForATrailingSlash(bytes)
-            ? ("", PercentEncode(bytes))
-            : ("64", ToBase64Url(bytes));
+        IsPlain(bytes) || IsPlainButForATrailingSlash(bytes) ? ("", PercentEncode(bytes)) : ("64", ToBase64Url(bytes));
 
     /// <summary>True if no proxy would alter this key in a URL, so that the key needs no base64url encoding.</summary>
     public static bool IsPlain(ReadOnlySpan<byte> key)
@@ -61,12 +65,15 @@ internal static class KeyEncoding
         return true;
     }
 
-    /// <summary>Like <see cref="IsPlain"/>, but for bytes that end with a slash, as most prefixes do. A trailing slash is safe in a query string, because
-    /// proxies normalize only paths.</summary>
+    /// <summary>
+    /// Like <see cref="IsPlain"/>, but for bytes that end with a slash, as most prefixes do. A trailing slash is safe
+    /// in a query string, because proxies normalize only paths.
+    /// </summary>
     private static bool IsPlainButForATrailingSlash(ReadOnlySpan<byte> bytes) =>
         bytes.Length > 1 && bytes[^1] == (byte)'/' && IsPlain(bytes[..^1]);
 
-    private static string ToBase64Url(ReadOnlySpan<byte> bytes) => Convert.ToBase64String(bytes).TrimEnd('=').Replace('+', '-').Replace('/', '_');
+    private static string ToBase64Url(ReadOnlySpan<byte> bytes) =>
+        Convert.ToBase64String(bytes).TrimEnd('=').Replace('+', '-').Replace('/', '_');
 
     private static bool IsFoldedSegment(ReadOnlySpan<byte> segment) =>
         segment.IsEmpty || segment.SequenceEqual("."u8) || segment.SequenceEqual(".."u8);

@@ -33,29 +33,41 @@ public readonly record struct KeyRange
     /// <summary>The keys that begin with <paramref name="prefix"/>; an empty prefix is every key.</summary>
     public static KeyRange Prefix(ByteSequence prefix)
     {
-        // To get the end of the range, increment the last byte of the prefix. Trailing 0xFF bytes cannot be incremented, so they are removed first.
+        // To get the end of the range, increment the last byte of the prefix. Trailing 0xFF bytes cannot be
+        // incremented, so they are removed first.
         ReadOnlySpan<byte> stem = prefix.Span.TrimEnd(byte.MaxValue);
-        return prefix.IsEmpty ? All : new(RangeKind.Prefix, prefix, stem.IsEmpty ? [] : (byte[])[.. stem[..^1], (byte)(stem[^1] + 1)]);
+        return prefix.IsEmpty
+            ? All
+            : new(RangeKind.Prefix, prefix, stem.IsEmpty ? [] : (byte[])[.. stem[..^1], (byte)(stem[^1] + 1)]);
     }
 
-    /// <summary>The keys from <paramref name="start"/> up to but excluding <paramref name="end"/>. An empty bound means no limit.</summary>
+    /// <summary>
+    /// The keys from <paramref name="start"/> up to but excluding <paramref name="end"/>. An empty bound means no
+    /// limit.
+    /// </summary>
     public static KeyRange Between(ByteSequence start, ByteSequence end) => new(RangeKind.Bounds, start, end);
 
     /// <summary>One key.</summary>
     /// <exception cref="ArgumentException">The key is empty.</exception>
     public static KeyRange Only(ByteSequence key) =>
-        key.IsEmpty ? throw new ArgumentException("A key has at least one byte.", nameof(key)) : new(RangeKind.Key, key, Successor(key));
+        key.IsEmpty
+            ? throw new ArgumentException("A key has at least one byte.", nameof(key))
+            : new(RangeKind.Key, key, Successor(key));
 
     /// <summary>The part of the range that follows the given key, in the direction of the listing.</summary>
-    internal KeyRange After(ByteSequence key, bool reverse) => reverse ? Between(Start, key) : Between(Successor(key), End);
+    internal KeyRange After(ByteSequence key, bool reverse) =>
+        reverse ? Between(Start, key) : Between(Successor(key), End);
 
     /// <summary>Returns this range, or throws if it covers all keys.</summary>
     internal KeyRange ForDeletion(string parameter) =>
-        IsEverything ? throw new ArgumentException("A range deletion needs a prefix, a start or an end.", parameter) : this;
+        IsEverything
+            ? throw new ArgumentException("A range deletion needs a prefix, a start or an end.", parameter)
+            : this;
 
     /// <summary>Returns a copy of a transaction's comparison or operation that selects this range.</summary>
     internal T ApplyTo<T>(T operation)
-        where T : KeySelector => _kind switch
+        where T : KeySelector =>
+        _kind switch
         {
             RangeKind.Key => operation with { Key = Start.Memory },
             RangeKind.Prefix => operation with { Prefix = Start.Memory },

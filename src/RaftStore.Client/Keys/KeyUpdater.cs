@@ -2,13 +2,18 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>Runs the read-modify-write loops of one client. This client's updates of the same key run one at a time, so they do not conflict with each other.
-/// After a conflict with another client, an update is retried at once, because a backoff would let the other client win again.</summary>
+/// <summary>
+/// Runs the read-modify-write loops of one client. This client's updates of the same key run one at a time, so they do
+/// not conflict with each other. After a conflict with another client, an update is retried at once, because a backoff
+/// would let the other client win again.
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class KeyUpdater
 {
-    /// <summary>The longest time that an update stays queued. The time is limited because, during an outage, each update would otherwise wait for all earlier
-    /// updates to fail.</summary>
+    /// <summary>
+    /// The longest time that an update stays queued. The time is limited because, during an outage, each update would
+    /// otherwise wait for all earlier updates to fail.
+    /// </summary>
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(10);
 
     private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];
@@ -16,9 +21,16 @@ internal sealed class KeyUpdater
     private readonly Dictionary<ByteSequence, KeySemaphore> _turns = [];
 
     public static async Task<StoreEntry> UpdateAsync(
-        IRaftStoreClient client, ByteSequence key, Func<StoreEntry?, ByteSequence> update, Fence? fence, CancellationToken caller)
+        IRaftStoreClient client,
+        ByteSequence key,
+        Func<StoreEntry?, ByteSequence> update,
+        Fence? fence,
+        CancellationToken caller
+    )
     {
-        (IRaftStoreClient owner, ByteSequence fullKey) = client is ScopedClient scoped ? (scoped.Parent, scoped.Scope.Add(key)) : (client, key);
+        (IRaftStoreClient owner, ByteSequence fullKey) = client is ScopedClient scoped
+            ? (scoped.Parent, scoped.Scope.Add(key))
+            : (client, key);
         KeyUpdater updater = OfClient.GetValue(owner, static _ => new());
         KeySemaphore turns = updater.Join(fullKey);
         bool hasTurn = false;
@@ -53,19 +65,31 @@ internal sealed class KeyUpdater
 
     /// <returns>Null after a conflict.</returns>
     private static async Task<StoreEntry?> TryUpdateAsync(
-        IRaftStoreClient client, ByteSequence key, Func<StoreEntry?, ByteSequence> update, Fence? fence, CancellationToken caller)
+        IRaftStoreClient client,
+        ByteSequence key,
+        Func<StoreEntry?, ByteSequence> update,
+        Fence? fence,
+        CancellationToken caller
+    )
     {
         StoreEntry? old = await client.GetAsync(key, caller).ConfigureAwait(false);
         ByteSequence value = update(old);
-        PutOptions options = new() { Condition = WriteCondition.IfRevision(old?.ModRevision ?? 0), Lease = old?.Lease, Fence = fence };
-        PutResult put = await client.PutAsync(key, value, options, caller).ConfigureAwait(false);
-        return !put.Applied ? null : new StoreEntry(key, value)
+        PutOptions options = new()
         {
-            CreateRevision = old?.CreateRevision ?? put.Revision,
-            ModRevision = put.Revision,
-            Version = put.Version,
-            Lease = old?.Lease ?? 0,
+            Condition = WriteCondition.IfRevision(old?.ModRevision ?? 0),
+            Lease = old?.Lease,
+            Fence = fence,
         };
+        PutResult put = await client.PutAsync(key, value, options, caller).ConfigureAwait(false);
+        return !put.Applied
+            ? null
+            : new StoreEntry(key, value)
+            {
+                CreateRevision = old?.CreateRevision ?? put.Revision,
+                ModRevision = put.Revision,
+                Version = put.Version,
+                Lease = old?.Lease ?? 0,
+            };
     }
 
     private KeySemaphore Join(ByteSequence key)

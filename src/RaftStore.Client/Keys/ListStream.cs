@@ -3,8 +3,14 @@ using System.Text.Json;
 
 namespace RaftStore.Client;
 
-/// <summary>Reads one listing as a stream. If the connection breaks, the listing continues after the last key, at the same revision, on any node.</summary>
-/// <remarks>The node retains the listing's revision until the request ends, so streaming works even if the store keeps no history.</remarks>
+/// <summary>
+/// Reads one listing as a stream. If the connection breaks, the listing continues after the last key, at the same
+/// revision, on any node.
+/// </summary>
+/// <remarks>
+/// The node retains the listing's revision until the request ends, so streaming works even if the store keeps no
+/// history.
+/// </remarks>
 internal static class ListStream
 {
     /// <summary>The total size of keys and values, in bytes, at which a page is full.</summary>
@@ -14,20 +20,36 @@ internal static class ListStream
     private const int MaxEmptyAttempts = 3;
 
     /// <summary>Returns the entries in pages. There is always at least one page, which may be empty.</summary>
-    /// <exception cref="RaftStoreException">The listing timed out before its end, or its revision has been compacted.</exception>
+    /// <exception cref="RaftStoreException">
+    /// The listing timed out before its end, or its revision has been compacted.
+    /// </exception>
     public static async IAsyncEnumerable<ListPage> RunAsync(
-        RequestRunner runner, HistoryClient history, KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken caller)
+        RequestRunner runner,
+        HistoryClient history,
+        KeyRange range,
+        ListOptions options,
+        [EnumeratorCancellation] CancellationToken caller
+    )
     {
         (List<StoreEntry> page, long pageBytes, long count, long? revision) = ([], 0, 0, options.Revision);
         if (history.MomentOf(options.At, revision) is { } at)
         {
-            revision = at.Revision ?? (await history.ResolveAsync(at, options.Consistency, caller).ConfigureAwait(false)).Revision;
+            revision = at.Revision
+                ?? (await history.ResolveAsync(at, options.Consistency, caller).ConfigureAwait(false)).Revision;
         }
 
         (StoreEntry? last, NodeEndpoint? broken) = (null, null);
         for (int emptyAttempts = 1; ; emptyAttempts++)
         {
-            ApiRequest request = Request(last is null ? range : range.After(last.Key, options.Reverse), options, revision, count) with { Avoids = broken };
+            ApiRequest request = Request(
+                last is null ? range : range.After(last.Key, options.Reverse),
+                options,
+                revision,
+                count
+            ) with
+            {
+                Avoids = broken,
+            };
             ApiResponse head = await runner.RunAsync(request, caller).ConfigureAwait(false);
             using StreamReader body = new(head.Stream ?? throw head.ToException());
             revision ??= head.Revision;
@@ -35,8 +57,11 @@ internal static class ListStream
 
             // If the node behind a proxy dies, the response may end in the middle of a line without any error.
             long? missing = head.Number("RaftStore-Count");
-            while (count != options.Limit && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text
-                && (missing is null || text.EndsWith('}')))
+            while (
+                count != options.Limit
+                && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text
+                && (missing is null || text.EndsWith('}'))
+            )
             {
                 missing--;
                 page.Add(last = Parse(text, head));
@@ -54,8 +79,13 @@ internal static class ListStream
             }
 
             string why = $"{head.Endpoint.Authority} stopped sending after {count} keys";
-            broken = emptyAttempts < MaxEmptyAttempts ? head.Node
-                : throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why) { Endpoint = head.Endpoint };
+            broken =
+                emptyAttempts < MaxEmptyAttempts
+                    ? head.Node
+                    : throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why)
+                    {
+                        Endpoint = head.Endpoint,
+                    };
         }
 
         if (page.Count > 0 || count == 0)
@@ -68,17 +98,24 @@ internal static class ListStream
     {
         try
         {
-            return line.StartsWith("{\"error\":", StringComparison.Ordinal)
+            return
+                line.StartsWith("{\"error\":", StringComparison.Ordinal)
                 && JsonSerializer.Deserialize(line, ApiJson.Default.ErrorLine) is { Error: var error }
-                ? throw new RaftStoreException(ErrorCodes.Of(error.Status, error.Type), WriteOutcome.NotApplied,
-                    RaftStoreException.Describe(error.Status, error.Title, error.Detail, head.Endpoint))
+                ? throw new RaftStoreException(
+                    ErrorCodes.Of(error.Status, error.Type),
+                    WriteOutcome.NotApplied,
+                    RaftStoreException.Describe(error.Status, error.Title, error.Detail, head.Endpoint)
+                )
                 {
                     Status = error.Status,
                     Type = error.Type,
                     Detail = error.Detail,
                     Endpoint = head.Endpoint,
                 }
-                : StoreEntry.Of(JsonSerializer.Deserialize(line, ApiJson.Default.KvItem) ?? throw new JsonException("an item is null"));
+                : StoreEntry.Of(
+                    JsonSerializer.Deserialize(line, ApiJson.Default.KvItem)
+                        ?? throw new JsonException("an item is null")
+                );
         }
         catch (JsonException e)
         {
@@ -89,20 +126,36 @@ internal static class ListStream
     /// <param name="count">How many entries have been read.</param>
     private static ApiRequest Request(KeyRange rest, ListOptions options, long? revision, long count)
     {
-        RequestTarget target = RequestTarget.Of(rest)
+        RequestTarget target = RequestTarget
+            .Of(rest)
             .AddFlag("keys_only", options.KeysOnly)
             .AddFlag("reverse", options.Reverse)
-            .Add(new ReadOptions { Consistency = options.Consistency, Revision = revision, MinRevision = count == 0 ? 0 : revision!.Value });
+            .Add(
+                new ReadOptions
+                {
+                    Consistency = options.Consistency,
+                    Revision = revision,
+                    MinRevision = count == 0 ? 0 : revision!.Value,
+                }
+            );
         if (options.Limit - count is { } left and <= ListOptions.MaxPageSize)
         {
             target.Add("limit", left);
         }
 
-        return ApiRequest.Read(target.ToString(), "list", options.Consistency) with { Accept = "application/x-ndjson", Stream = StreamKind.List };
+        return ApiRequest.Read(target.ToString(), "list", options.Consistency) with
+        {
+            Accept = "application/x-ndjson",
+            Stream = StreamKind.List,
+        };
     }
 
     /// <returns>The line. The text is null at the end of the body, or if the connection is broken.</returns>
-    private static async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(RequestRunner runner, StreamReader body, CancellationToken caller)
+    private static async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(
+        RequestRunner runner,
+        StreamReader body,
+        CancellationToken caller
+    )
     {
         runner.ThrowIfInterrupted(caller);
         try

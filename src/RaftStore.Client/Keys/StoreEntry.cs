@@ -17,11 +17,16 @@ public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
     /// <summary>How many times the key was written since it was created; 1 for a new key.</summary>
     public long Version { get; init; }
 
-    /// <summary>The id of the key's lease; 0 for none. A key with a TTL has a lease of its own, which can be renewed like any other.</summary>
+    /// <summary>
+    /// The id of the key's lease; 0 for none. A key with a TTL has a lease of its own, which can be renewed like any
+    /// other.
+    /// </summary>
     public long Lease { get; init; }
 
-    /// <summary>The time and the author of this version. Only a get with <see cref="ReadOptions.WithLastChange"/> sets it. Null if they were not
-    /// recorded, as for a key that was restored from a snapshot of etcd.</summary>
+    /// <summary>
+    /// The time and the author of this version. Only a get with <see cref="ReadOptions.WithLastChange"/> sets it. Null
+    /// if they were not recorded, as for a key that was restored from a snapshot of etcd.
+    /// </summary>
     public ChangeInfo? LastChange { get; init; }
 
     /// <summary>Reads the value as JSON.</summary>
@@ -29,7 +34,9 @@ public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
     public Entry<T> As<T>(JsonTypeInfo<T> type) => With(JsonSerializer.Deserialize(Value.Span, type)!);
 
     /// <summary>Converts the value, usually with <see cref="IRaftStoreClient.Serializer"/>.</summary>
-    /// <exception cref="JsonException">The value is not JSON of that type. Other serializers have their own exceptions.</exception>
+    /// <exception cref="JsonException">
+    /// The value is not JSON of that type. Other serializers have their own exceptions.
+    /// </exception>
     public Entry<T> As<T>(RaftStoreSerializer serializer)
     {
         ArgumentNullException.ThrowIfNull(serializer);
@@ -39,15 +46,34 @@ public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
         }
         catch (JsonException e)
         {
-            throw new JsonException($"The value of '{Key}' is not JSON of {typeof(T)}. {e.Message}", e.Path, e.LineNumber, e.BytePositionInLine, e);
+            throw new JsonException(
+                $"The value of '{Key}' is not JSON of {typeof(T)}. {e.Message}",
+                e.Path,
+                e.LineNumber,
+                e.BytePositionInLine,
+                e
+            );
         }
     }
 
     internal Entry<T> With<T>(T value) =>
-        new(Key, value) { CreateRevision = CreateRevision, ModRevision = ModRevision, Version = Version, Lease = Lease, LastChange = LastChange };
+        new(Key, value)
+        {
+            CreateRevision = CreateRevision,
+            ModRevision = ModRevision,
+            Version = Version,
+            Lease = Lease,
+            LastChange = LastChange,
+        };
 
     internal static StoreEntry Of(KvItem item) =>
-        new(item.Key, item.Value) { CreateRevision = item.CreateRevision, ModRevision = item.ModRevision, Version = item.Version, Lease = item.Lease };
+        new(item.Key, item.Value)
+        {
+            CreateRevision = item.CreateRevision,
+            ModRevision = item.ModRevision,
+            Version = item.Version,
+            Lease = item.Lease,
+        };
 
     internal static StoreEntry? OrNull(KvItem? item) => item is null ? null : Of(item);
 }

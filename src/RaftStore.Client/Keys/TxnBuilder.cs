@@ -3,10 +3,17 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>Builds a transaction: conditions, the operations to run if all of them hold, and optionally <see cref="Else"/> with the operations to run
-/// otherwise. The store applies the chosen branch's operations atomically, in one revision. All conditions see the state before the transaction.</summary>
-/// <remarks>Not thread-safe. A transaction has at most 128 conditions and 128 operations per branch, and writes each key at most once.</remarks>
-/// <example><c>await store.Txn().IfValue("stock", "1").Put("stock", "0").Put("orders/7", "sold").Else().Get("stock").CommitAsync();</c></example>
+/// <summary>
+/// Builds a transaction: conditions, the operations to run if all of them hold, and optionally <see cref="Else"/> with
+/// the operations to run otherwise. The store applies the chosen branch's operations atomically, in one revision. All
+/// conditions see the state before the transaction.
+/// </summary>
+/// <remarks>
+/// Not thread-safe. A transaction has at most 128 conditions and 128 operations per branch, and writes each key at most
+/// once.
+/// </remarks>
+/// <example><c>await store.Txn().IfValue("stock", "1").Put("stock", "0").Put("orders/7",
+/// "sold").Else().Get("stock").CommitAsync();</c></example>
 public sealed class TxnBuilder
 {
     private static readonly string[] Fields = ["version", "createRevision", "modRevision"];
@@ -19,7 +26,8 @@ public sealed class TxnBuilder
     private readonly List<TransactionOperation> _failure = [];
     private bool _isElse;
 
-    internal TxnBuilder(IRaftStoreClient client, TxnBuilder? outermost = null) => (_client, _outermost) = (client, outermost ?? this);
+    internal TxnBuilder(IRaftStoreClient client, TxnBuilder? outermost = null) =>
+        (_client, _outermost) = (client, outermost ?? this);
 
     /// <summary>The lock that must still be held; null for none.</summary>
     public Fence? Fence { get; private set; }
@@ -29,7 +37,10 @@ public sealed class TxnBuilder
 
     internal bool Writes { get; private set; }
 
-    /// <summary>Makes the whole transaction fail with <see cref="RaftStoreErrorCode.FenceFailed"/> unless the lock is still held.</summary>
+    /// <summary>
+    /// Makes the whole transaction fail with <see cref="RaftStoreErrorCode.FenceFailed"/> unless the lock is still
+    /// held.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The transaction already has another fence.</exception>
     public TxnBuilder Fenced(ILockHandle held)
     {
@@ -41,7 +52,10 @@ public sealed class TxnBuilder
     public TxnBuilder Fenced(Fence fence)
     {
         ArgumentNullException.ThrowIfNull(fence);
-        _outermost.Fence = (_outermost.Fence ?? fence) == fence ? fence : throw new InvalidOperationException("A transaction can have only one fence.");
+        _outermost.Fence =
+            (_outermost.Fence ?? fence) == fence
+                ? fence
+                : throw new InvalidOperationException("A transaction can have only one fence.");
         return this;
     }
 
@@ -50,8 +64,10 @@ public sealed class TxnBuilder
     public TxnBuilder WithIdempotencyKey(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        _outermost.IdempotencyKey = (_outermost.IdempotencyKey ?? key) == key
-            ? key : throw new InvalidOperationException("A transaction can have only one idempotency key.");
+        _outermost.IdempotencyKey =
+            (_outermost.IdempotencyKey ?? key) == key
+                ? key
+                : throw new InvalidOperationException("A transaction can have only one idempotency key.");
         return this;
     }
 
@@ -59,29 +75,53 @@ public sealed class TxnBuilder
     public TxnBuilder IfAbsent(ByteSequence key) => IfAbsent(KeyRange.Only(key));
 
     /// <summary>Requires that the range has no keys.</summary>
-    public TxnBuilder IfAbsent(KeyRange range) => If(range, "exists", TxnOperator.Equal, false, ApiJson.Default.Boolean);
+    public TxnBuilder IfAbsent(KeyRange range) =>
+        If(range, "exists", TxnOperator.Equal, false, ApiJson.Default.Boolean);
 
     /// <summary>Requires that the key exists.</summary>
-    public TxnBuilder IfExists(ByteSequence key) => If(KeyRange.Only(key), "exists", TxnOperator.Equal, true, ApiJson.Default.Boolean);
+    public TxnBuilder IfExists(ByteSequence key) =>
+        If(KeyRange.Only(key), "exists", TxnOperator.Equal, true, ApiJson.Default.Boolean);
 
-    /// <summary>Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not exist.</summary>
-    public TxnBuilder IfRevision(ByteSequence key, long modRevision) => If(KeyRange.Only(key), TxnCompareTarget.ModRevision, TxnOperator.Equal, modRevision);
+    /// <summary>
+    /// Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not
+    /// exist.
+    /// </summary>
+    public TxnBuilder IfRevision(ByteSequence key, long modRevision) =>
+        If(KeyRange.Only(key), TxnCompareTarget.ModRevision, TxnOperator.Equal, modRevision);
 
-    /// <summary>Compares the key's value, in byte order. If the key does not exist, a value comparison is always false.</summary>
+    /// <summary>
+    /// Compares the key's value, in byte order. If the key does not exist, a value comparison is always false.
+    /// </summary>
     public TxnBuilder IfValue(ByteSequence key, ByteSequence value, TxnOperator how = TxnOperator.Equal) =>
         If(KeyRange.Only(key), "value", how, value.Memory, ApiJson.Default.ReadOnlyMemoryByte);
 
-    /// <summary>Requires that the key holds exactly the bytes that the client's serializer writes for this value.</summary>
-    public TxnBuilder IfValue<T>(ByteSequence key, T value) => IfValue(key, RaftStoreSerializer.Of(_client).Serialize(value), TxnOperator.Equal);
+    /// <summary>
+    /// Requires that the key holds exactly the bytes that the client's serializer writes for this value.
+    /// </summary>
+    public TxnBuilder IfValue<T>(ByteSequence key, T value) =>
+        IfValue(key, RaftStoreSerializer.Of(_client).Serialize(value), TxnOperator.Equal);
 
     /// <summary>Requires that the key has this lease; 0 means that it has none.</summary>
     public TxnBuilder IfLease(ByteSequence key, long lease) =>
-        If(KeyRange.Only(key), "lease", TxnOperator.Equal, lease.ToString(CultureInfo.InvariantCulture), ApiJson.Default.String);
+        If(
+            KeyRange.Only(key),
+            "lease",
+            TxnOperator.Equal,
+            lease.ToString(CultureInfo.InvariantCulture),
+            ApiJson.Default.String
+        );
 
-    /// <summary>Compares a numeric field of the key, such as its version. If the key does not exist, the comparison uses 0 as the field's value.</summary>
-    public TxnBuilder If(ByteSequence key, TxnCompareTarget field, TxnOperator how, long number) => If(KeyRange.Only(key), field, how, number);
+    /// <summary>
+    /// Compares a numeric field of the key, such as its version. If the key does not exist, the comparison uses 0 as
+    /// the field's value.
+    /// </summary>
+    public TxnBuilder If(ByteSequence key, TxnCompareTarget field, TxnOperator how, long number) =>
+        If(KeyRange.Only(key), field, how, number);
 
-    /// <summary>Compares a numeric field of every key in a range. If the range has no keys, the comparison uses 0 as the field's value.</summary>
+    /// <summary>
+    /// Compares a numeric field of every key in a range. If the range has no keys, the comparison uses 0 as the field's
+    /// value.
+    /// </summary>
     public TxnBuilder If(KeyRange range, TxnCompareTarget field, TxnOperator how, long number) =>
         If(range, Fields[(int)field], how, number, ApiJson.Default.Int64);
 
@@ -99,18 +139,43 @@ public sealed class TxnBuilder
     /// <param name="ttl">How long the key lives, at least a second. A put cannot have both a TTL and a lease.</param>
     /// <param name="lease">The id of the key's lease; null or 0 for none.</param>
     /// <param name="withPrevious">Whether to return the replaced entry.</param>
-    public TxnBuilder Put(ByteSequence key, ByteSequence value, TimeSpan? ttl = null, long? lease = null, bool withPrevious = false) => Add(
-        new(Put: new(key.Memory, value.Memory, withPrevious, ttl is { } time ? ApiDuration.Format(time) : null,
-            lease is { } id and not 0 ? id.ToString(CultureInfo.InvariantCulture) : null)),
-        writes: true);
+    public TxnBuilder Put(
+        ByteSequence key,
+        ByteSequence value,
+        TimeSpan? ttl = null,
+        long? lease = null,
+        bool withPrevious = false
+    ) =>
+        Add(
+            new(
+                Put: new(
+                    key.Memory,
+                    value.Memory,
+                    withPrevious,
+                    ttl is { } time ? ApiDuration.Format(time) : null,
+                    lease is { } id and not 0 ? id.ToString(CultureInfo.InvariantCulture) : null
+                )
+            ),
+            writes: true
+        );
 
     /// <summary>Writes a key with a value that the client's serializer converts; see the other overload.</summary>
-    public TxnBuilder Put<T>(ByteSequence key, T value, TimeSpan? ttl = null, long? lease = null, bool withPrevious = false) =>
-        Put(key, RaftStoreSerializer.Of(_client).Serialize(value), ttl, lease, withPrevious);
+    public TxnBuilder Put<T>(
+        ByteSequence key,
+        T value,
+        TimeSpan? ttl = null,
+        long? lease = null,
+        bool withPrevious = false
+    ) => Put(key, RaftStoreSerializer.Of(_client).Serialize(value), ttl, lease, withPrevious);
 
     /// <summary>Writes a key with a JSON value; see the other overload.</summary>
-    public TxnBuilder Put<T>(ByteSequence key, T value, JsonTypeInfo<T> type, TimeSpan? ttl = null, long? lease = null) =>
-        Put(key, JsonSerializer.SerializeToUtf8Bytes(value, type), ttl, lease);
+    public TxnBuilder Put<T>(
+        ByteSequence key,
+        T value,
+        JsonTypeInfo<T> type,
+        TimeSpan? ttl = null,
+        long? lease = null
+    ) => Put(key, JsonSerializer.SerializeToUtf8Bytes(value, type), ttl, lease);
 
     /// <summary>Deletes a key, and optionally returns the deleted entry.</summary>
     public TxnBuilder Delete(ByteSequence key, bool withPrevious = false) => Delete(KeyRange.Only(key), withPrevious);
@@ -123,10 +188,16 @@ public sealed class TxnBuilder
     /// <summary>Reads a key. The read sees the writes of earlier operations.</summary>
     public TxnBuilder Get(ByteSequence key) => Get(KeyRange.Only(key));
 
-    /// <summary>Reads a range, or its first <paramref name="limit"/> keys. The read sees the writes of earlier operations.</summary>
-    public TxnBuilder Get(KeyRange range, int? limit = null) => Add(new(Get: range.ApplyTo(new GetOperation(limit))), writes: false);
+    /// <summary>
+    /// Reads a range, or its first <paramref name="limit"/> keys. The read sees the writes of earlier operations.
+    /// </summary>
+    public TxnBuilder Get(KeyRange range, int? limit = null) =>
+        Add(new(Get: range.ApplyTo(new GetOperation(limit))), writes: false);
 
-    /// <summary>Runs a nested transaction. A fence or an idempotency key set on the nested transaction applies to the outermost transaction.</summary>
+    /// <summary>
+    /// Runs a nested transaction. A fence or an idempotency key set on the nested transaction applies to the outermost
+    /// transaction.
+    /// </summary>
     public TxnBuilder Nested(Action<TxnBuilder> build)
     {
         ArgumentNullException.ThrowIfNull(build);
@@ -135,19 +206,35 @@ public sealed class TxnBuilder
         return Add(new(Txn: nested.ToRequest()), writes: false);
     }
 
-    /// <summary>Runs the transaction. When the call completes, the transaction's writes are on disk on a majority of the nodes.</summary>
-    /// <returns>The result. If a condition did not hold, <see cref="TxnResult.Succeeded"/> is false; this does not throw.</returns>
-    /// <exception cref="InvalidOperationException">This transaction is nested; only the outermost transaction can be committed.</exception>
-    public Task<TxnResult> CommitAsync(CancellationToken cancellationToken = default) => _outermost == this
-        ? _client.CommitAsync(this, cancellationToken) : throw new InvalidOperationException("Commit the outermost transaction, not a nested one.");
+    /// <summary>
+    /// Runs the transaction. When the call completes, the transaction's writes are on disk on a majority of the nodes.
+    /// </summary>
+    /// <returns>
+    /// The result. If a condition did not hold, <see cref="TxnResult.Succeeded"/> is false; this does not throw.
+    /// </returns>
+    /// <exception cref="InvalidOperationException">
+    /// This transaction is nested; only the outermost transaction can be committed.
+    /// </exception>
+    public Task<TxnResult> CommitAsync(CancellationToken cancellationToken = default) =>
+        _outermost == this
+            ? _client.CommitAsync(this, cancellationToken)
+            : throw new InvalidOperationException("Commit the outermost transaction, not a nested one.");
 
-    /// <summary>The conditions and operations in the form of the HTTP API. In tests, a fake client can call this method to inspect the transaction.</summary>
+    /// <summary>
+    /// The conditions and operations in the form of the HTTP API. In tests, a fake client can call this method to
+    /// inspect the transaction.
+    /// </summary>
     public TransactionRequest ToRequest() => new(_conditions, _success, _failure);
 
     /// <summary>Copies this transaction for another client, with other keys.</summary>
     internal TxnBuilder With(IRaftStoreClient client, TransactionRequest request)
     {
-        TxnBuilder copy = new(client) { Fence = Fence, IdempotencyKey = IdempotencyKey, Writes = Writes };
+        TxnBuilder copy = new(client)
+        {
+            Fence = Fence,
+            IdempotencyKey = IdempotencyKey,
+            Writes = Writes,
+        };
         copy._conditions.AddRange(request.Compare ?? []);
         copy._success.AddRange(request.Success ?? []);
         copy._failure.AddRange(request.Failure ?? []);
@@ -158,10 +245,16 @@ public sealed class TxnBuilder
     {
         if (_isElse)
         {
-            throw new InvalidOperationException("Add conditions before Else. For conditions within a branch, use Nested.");
+            throw new InvalidOperationException(
+                "Add conditions before Else. For conditions within a branch, use Nested."
+            );
         }
 
-        _conditions.Add(range.ApplyTo(new TransactionCompare(target, Operators[(int)how], JsonSerializer.SerializeToElement(value, type))));
+        _conditions.Add(
+            range.ApplyTo(
+                new TransactionCompare(target, Operators[(int)how], JsonSerializer.SerializeToElement(value, type))
+            )
+        );
         return this;
     }
 

@@ -6,18 +6,21 @@ public sealed class TxnResult
     /// <summary>True if all conditions held; false if the <see cref="TxnBuilder.Else"/> branch ran.</summary>
     public required bool Succeeded { get; init; }
 
-    /// <summary>The store's revision after the transaction, which is the mod revision of every key that it wrote.</summary>
+    /// <summary>
+    /// The store's revision after the transaction, which is the mod revision of every key that it wrote.
+    /// </summary>
     public required long Revision { get; init; }
 
     /// <summary>The result of each operation of the branch that ran, in order.</summary>
     public IReadOnlyList<TxnOperationResult> Operations { get; init; } = [];
 
-    internal static TxnResult Of(TransactionResponse response) => new()
-    {
-        Succeeded = response.Succeeded,
-        Revision = response.Revision,
-        Operations = [.. response.Responses.Select(TxnOperationResult.Of)],
-    };
+    internal static TxnResult Of(TransactionResponse response) =>
+        new()
+        {
+            Succeeded = response.Succeeded,
+            Revision = response.Revision,
+            Operations = [.. response.Responses.Select(TxnOperationResult.Of)],
+        };
 }
 
 /// <summary>What one operation of a transaction did.</summary>
@@ -29,7 +32,10 @@ public sealed class TxnOperationResult
     /// <summary>After a deletion: how many keys it deleted.</summary>
     public long Deleted { get; init; }
 
-    /// <summary>For a get operation, the entries that it found. For a put or a deletion with <c>withPrevious</c>, the replaced or deleted entries.</summary>
+    /// <summary>
+    /// For a get operation, the entries that it found. For a put or a deletion with <c>withPrevious</c>, the replaced
+    /// or deleted entries.
+    /// </summary>
     public IReadOnlyList<StoreEntry> Entries { get; init; } = [];
 
     /// <summary>The first of <see cref="Entries"/>; null if there is none.</summary>
@@ -41,12 +47,20 @@ public sealed class TxnOperationResult
     /// <summary>After a nested transaction: its result.</summary>
     public TxnResult? Nested { get; init; }
 
-    internal static TxnOperationResult Of(OperationResponse response) => new()
-    {
-        Version = response.Put?.Version ?? 0,
-        Deleted = response.Delete?.Deleted ?? 0,
-        Entries = [.. (response.Get?.Items ?? response.Delete?.Prev ?? (response.Put?.Prev is { } replaced ? [replaced] : [])).Select(StoreEntry.Of)],
-        HasMore = response.Get?.More ?? false,
-        Nested = response.Txn is { } nested ? TxnResult.Of(nested) : null,
-    };
+    internal static TxnOperationResult Of(OperationResponse response) =>
+        new()
+        {
+            Version = response.Put?.Version ?? 0,
+            Deleted = response.Delete?.Deleted ?? 0,
+            Entries =
+            [
+                .. (
+                    response.Get?.Items
+                    ?? response.Delete?.Prev
+                    ?? (response.Put?.Prev is { } replaced ? [replaced] : [])
+                ).Select(StoreEntry.Of),
+            ],
+            HasMore = response.Get?.More ?? false,
+            Nested = response.Txn is { } nested ? TxnResult.Of(nested) : null,
+        };
 }

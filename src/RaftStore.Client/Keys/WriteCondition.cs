@@ -1,6 +1,8 @@
 namespace RaftStore.Client;
 
-/// <summary>A condition that a key must meet for a write to take effect. The condition is checked when the write is applied.</summary>
+/// <summary>
+/// A condition that a key must meet for a write to take effect. The condition is checked when the write is applied.
+/// </summary>
 public readonly record struct WriteCondition
 {
     private WriteCondition(string header, string value) => Header = (header, value);
@@ -17,7 +19,10 @@ public readonly record struct WriteCondition
     /// <summary>The HTTP header that states this condition; null for <see cref="None"/>.</summary>
     internal (string Name, string Value)? Header { get; }
 
-    /// <summary>Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not exist.</summary>
+    /// <summary>
+    /// Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not
+    /// exist.
+    /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
     public static WriteCondition IfRevision(long modRevision)
     {

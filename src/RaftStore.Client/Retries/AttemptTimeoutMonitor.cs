@@ -1,15 +1,20 @@
 namespace RaftStore.Client;
 
-/// <summary>Watches all running attempts with one timer. The monitor ends attempts that time out, and triggers probes while an attempt is stalled. If a node
-/// fails, attempts that are safe to repeat move to another node. A slow request on a healthy node is not duplicated.</summary>
+/// <summary>
+/// Watches all running attempts with one timer. The monitor ends attempts that time out, and triggers probes while an
+/// attempt is stalled. If a node fails, attempts that are safe to repeat move to another node. A slow request on a
+/// healthy node is not duplicated.
+/// </summary>
 /// <remarks>Thread-safe. The timer stops while there is nothing to watch.</remarks>
 internal sealed class AttemptTimeoutMonitor
 {
     /// <summary>The timer's period, which determines the precision of timeouts.</summary>
     public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>An attempt or probe counts as stalled after this time. The stall time is much longer than a normal write, and much shorter than an election
-    /// timeout.</summary>
+    /// <summary>
+    /// An attempt or probe counts as stalled after this time. The stall time is much longer than a normal write, and
+    /// much shorter than an election timeout.
+    /// </summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(150);
 
     /// <summary>The timer's period while only streams and background probes are running.</summary>
@@ -43,11 +48,19 @@ internal sealed class AttemptTimeoutMonitor
     /// <summary>Whether this call was cancelled because the client is being disposed of.</summary>
     public bool HasEnded(ClientCall call) => _isClosing && (!call.Request.IsCleanup || Volatile.Read(ref _isClosed));
 
-    /// <summary>Begins an attempt. If the call was cancelled because the client is being disposed of, the new attempt starts out cancelled.</summary>
+    /// <summary>
+    /// Begins an attempt. If the call was cancelled because the client is being disposed of, the new attempt starts out
+    /// cancelled.
+    /// </summary>
     /// <param name="limit">The time at which the attempt times out.</param>
     public CallAttempt Begin(ClientCall call, NodeEndpoint? node, TimeSpan limit)
     {
-        CallAttempt attempt = new(this, call, node) { StartedAt = _context.Now, Limit = limit, Term = _endpoints.LeaderTerm };
+        CallAttempt attempt = new(this, call, node)
+        {
+            StartedAt = _context.Now,
+            Limit = limit,
+            Term = _endpoints.LeaderTerm,
+        };
         lock (_running)
         {
             if (!HasEnded(call))
@@ -111,7 +124,12 @@ internal sealed class AttemptTimeoutMonitor
             TimeSpan now = _context.Now;
             HashSet<NodeEndpoint> streaming = [];
             bool isStalled = Inspect(now, streaming);
-            TimeSpan? wanted = Prober.Run(now, isStalled, streaming) switch { ProbeUrgency.Urgent => Tick, ProbeUrgency.Background => IdleTick, _ => null };
+            TimeSpan? wanted = Prober.Run(now, isStalled, streaming) switch
+            {
+                ProbeUrgency.Urgent => Tick,
+                ProbeUrgency.Background => IdleTick,
+                _ => null,
+            };
             lock (_running)
             {
                 bool isBusy = now < _suspiciousUntil || _running.Any(attempt => !IsOpenEnded(attempt));
@@ -141,7 +159,10 @@ internal sealed class AttemptTimeoutMonitor
                 }
 
                 isStalled |= isOld && !IsOpenEnded(attempt);
-                if (!attempt.IsCancellationRequested && (now >= attempt.Limit || (isOld && (attempt.IsMoved = ShouldMove(attempt)))))
+                if (
+                    !attempt.IsCancellationRequested
+                    && (now >= attempt.Limit || (isOld && (attempt.IsMoved = ShouldMove(attempt))))
+                )
                 {
                     // CancelAsync runs the cancellation callbacks on the thread pool, not under this lock.
                     _ = ClientRuntime.CancelAsync(attempt);
@@ -152,12 +173,17 @@ internal sealed class AttemptTimeoutMonitor
         }
     }
 
-    private static bool IsOpenEnded(CallAttempt attempt) => attempt.IsStreaming || attempt.Call.Request.Wait > TimeSpan.Zero;
+    private static bool IsOpenEnded(CallAttempt attempt) =>
+        attempt.IsStreaming || attempt.Call.Request.Wait > TimeSpan.Zero;
 
     private bool ShouldMove(CallAttempt attempt)
     {
         (ApiRequest request, NodeEndpoint node) = (attempt.Call.Request, attempt.Node!);
-        if (attempt.Call.MustNotRepeat || !_endpoints.HasHealthyNode || (attempt.IsStreaming && request.Stream == StreamKind.Snapshot))
+        if (
+            attempt.Call.MustNotRepeat
+            || !_endpoints.HasHealthyNode
+            || (attempt.IsStreaming && request.Stream == StreamKind.Snapshot)
+        )
         {
             return false;
         }
@@ -165,7 +191,10 @@ internal sealed class AttemptTimeoutMonitor
         // After an election, a follower may still be waiting for the former leader's response to a forwarded request.
         bool needsLeader = request.PrefersLeader && !(attempt.IsStreaming && request.Stream == StreamKind.List);
         bool predatesLeader = !IsOpenEnded(attempt) && attempt.Term > 0 && attempt.Term < _endpoints.LeaderTerm;
-        bool returnsToZone = attempt.IsStreaming && request.Stream == StreamKind.Watch && _endpoints.Nearby.HasBetter(node, attempt.StartedAt);
+        bool returnsToZone =
+            attempt.IsStreaming
+            && request.Stream == StreamKind.Watch
+            && _endpoints.Nearby.HasBetter(node, attempt.StartedAt);
         return !node.IsReachable || returnsToZone || (needsLeader && (!node.IsHealthy || predatesLeader));
     }
 

@@ -21,6 +21,8 @@ internal enum CallLane
     /// <summary>Lease renewals and probes.</summary>
     Heartbeats,
 
-    /// <summary>Requests that other calls wait for: releasing a lock, opening the session, and discovering the members.</summary>
+    /// <summary>
+    /// Requests that other calls wait for: releasing a lock, opening the session, and discovering the members.
+    /// </summary>
     Housekeeping,
 }

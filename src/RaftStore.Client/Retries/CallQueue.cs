@@ -1,23 +1,38 @@
 namespace RaftStore.Client;
 
-/// <summary>Limits how many calls of one <see cref="CallLane"/> run at a time. Further calls wait in the order of their arrival.</summary>
-/// <remarks>Thread-safe. A waiting call has no node and no sequence number yet, so its wait cannot count against a node. A running call keeps its slot during
-/// its retries, so a retry takes the place of a new request instead of adding to the load.</remarks>
+/// <summary>
+/// Limits how many calls of one <see cref="CallLane"/> run at a time. Further calls wait in the order of their arrival.
+/// </summary>
+/// <remarks>
+/// Thread-safe. A waiting call has no node and no sequence number yet, so its wait cannot count against a node. A
+/// running call keeps its slot during its retries, so a retry takes the place of a new request instead of adding to the
+/// load.
+/// </remarks>
 /// <param name="maxCalls">The limit over HTTP/2.</param>
 internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor monitor, int maxCalls)
 {
-    /// <summary>The limit is divided by this unless HTTP/2 is known to work. Over HTTP/1.1, each running call needs its own connection. On a new HTTP/2
-    /// connection, the HTTP handler assumes a limit of 100 streams, and opens a second connection for more.</summary>
+    /// <summary>
+    /// The limit is divided by this unless HTTP/2 is known to work. Over HTTP/1.1, each running call needs its own
+    /// connection. On a new HTTP/2 connection, the HTTP handler assumes a limit of 100 streams, and opens a second
+    /// connection for more.
+    /// </summary>
     private const int SlowStartDivisor = 8;
 
-    /// <summary>The limit of the running calls' bodies together. They share one flow-control window, so more would only delay each of them.</summary>
+    /// <summary>
+    /// The limit of the running calls' bodies together. They share one flow-control window, so more would only delay
+    /// each of them.
+    /// </summary>
     private const int MaxBodyBytes = 4 << 20;
 
-    /// <summary>A call waits for at most this many times its timeout. This bounds the queue if calls keep arriving faster than the cluster serves
-    /// them.</summary>
+    /// <summary>
+    /// A call waits for at most this many times its timeout. This bounds the queue if calls keep arriving faster than
+    /// the cluster serves them.
+    /// </summary>
     private const int MaxWaitTimeouts = 6;
 
-    /// <summary>After this long without a response, the connection may have been closed, so the queue starts slowly again.</summary>
+    /// <summary>
+    /// After this long without a response, the connection may have been closed, so the queue starts slowly again.
+    /// </summary>
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);
 
     private readonly Queue<Waiter> _waiters = [];
@@ -27,8 +42,10 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
     private TimeSpan _servedAt;
     private string? _failure;
 
-    /// <summary>Takes a slot, which the caller must return with <see cref="Leave"/>. While the calls ahead get responses, the wait does not count towards the
-    /// call's timeout: <see cref="ClientCall.Deadline"/> moves.</summary>
+    /// <summary>
+    /// Takes a slot, which the caller must return with <see cref="Leave"/>. While the calls ahead get responses, the
+    /// wait does not count towards the call's timeout: <see cref="ClientCall.Deadline"/> moves.
+    /// </summary>
     /// <returns>False if the call timed out or was interrupted. It then has no slot.</returns>
     public ValueTask<bool> EnterAsync(ClientCall call)
     {
@@ -83,13 +100,24 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
     {
         lock (_waiters)
         {
-            string detail = $"The request was not sent, because earlier requests did not finish in time: {_failure ?? "the cluster responds too slowly"}";
-            return new RaftStoreException(RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, detail) { Detail = detail };
+            string detail =
+                $"The request was not sent, because earlier requests did not finish in time: {_failure ?? "the cluster responds too slowly"}";
+            return new RaftStoreException(RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, detail)
+            {
+                Detail = detail,
+            };
         }
     }
 
-    private bool HasRoomFor(int bodyBytes) => _calls == 0 || (_bodyBytes + bodyBytes <= MaxBodyBytes
-        && (_calls < maxCalls / SlowStartDivisor || (_calls < maxCalls && _isMultiplexed && context.Now - _servedAt < IdleTime)));
+    private bool HasRoomFor(int bodyBytes) =>
+        _calls == 0
+        || (
+            _bodyBytes + bodyBytes <= MaxBodyBytes
+            && (
+                _calls < maxCalls / SlowStartDivisor
+                || (_calls < maxCalls && _isMultiplexed && context.Now - _servedAt < IdleTime)
+            )
+        );
 
     private async Task<bool> WaitAsync(ClientCall call, Waiter waiter)
     {
@@ -97,7 +125,8 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
         TimeSpan timeout = call.Deadline - queuedAt;
         while (!waiter.Task.IsCompleted)
         {
-            // Give up a little early. A write that is sent just before its deadline would only end with an unknown outcome.
+            // Give up a little early. A write that is sent just before its deadline would only end with an unknown
+            // outcome.
             TimeSpan limit = call.Deadline - (timeout / 8);
             if (context.Now >= limit || call.Caller.IsCancellationRequested || monitor.HasEnded(call))
             {
@@ -106,19 +135,28 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
             }
 
             CallAttempt wait = monitor.Begin(call, node: null, limit);
-            await ((Task)waiter.Task.OnPool().WaitAsync(wait.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)waiter.Task.OnPool().WaitAsync(wait.Token)).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing
+            );
             wait.End();
             lock (_waiters)
             {
-                call.Deadline = ClientContext.Min(ClientContext.Max(queuedAt, _servedAt), queuedAt + (timeout * (MaxWaitTimeouts - 1))) + timeout;
+                call.Deadline =
+                    ClientContext.Min(
+                        ClientContext.Max(queuedAt, _servedAt),
+                        queuedAt + (timeout * (MaxWaitTimeouts - 1))
+                    ) + timeout;
             }
         }
 
         return await waiter.Task.ConfigureAwait(false);
     }
 
-    /// <summary>Completes with true when the call gets its slot. A call that has given up stays in the queue until it is first.</summary>
-    private sealed class Waiter(int bodyBytes) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    /// <summary>
+    /// Completes with true when the call gets its slot. A call that has given up stays in the queue until it is first.
+    /// </summary>
+    private sealed class Waiter(int bodyBytes)
+        : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public int BodyBytes => bodyBytes;
     }

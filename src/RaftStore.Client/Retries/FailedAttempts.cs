@@ -14,8 +14,11 @@ internal sealed class FailedAttempts
     /// <summary>True if no node of the cluster accepted a connection in the current round of attempts.</summary>
     public bool AllUnreachableThisRound { get; private set; } = true;
 
-    /// <summary>The longest Retry-After delay of any 429 response in the current round of attempts. The Retry-After of a 503 response is ignored, because the
-    /// client should retry as soon as an election ends, which takes less than a second.</summary>
+    /// <summary>
+    /// The longest Retry-After delay of any 429 response in the current round of attempts. The Retry-After of a 503
+    /// response is ignored, because the client should retry as soon as an election ends, which takes less than a
+    /// second.
+    /// </summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
     /// <summary>The latency of the slowest error response; null before the first one.</summary>
@@ -48,11 +51,16 @@ internal sealed class FailedAttempts
         }
     }
 
-    /// <summary>Call this when the cause of the last refusal is gone. If the next attempt times out, the call must not fail with that refusal.</summary>
+    /// <summary>
+    /// Call this when the cause of the last refusal is gone. If the next attempt times out, the call must not fail with
+    /// that refusal.
+    /// </summary>
     public void ForgetRefusal() => _lastResponse = null;
 
-    /// <summary>Creates the exception for a call that will not be retried. If any attempt may have changed the store, the exception reports an unknown
-    /// outcome.</summary>
+    /// <summary>
+    /// Creates the exception for a call that will not be retried. If any attempt may have changed the store, the
+    /// exception reports an unknown outcome.
+    /// </summary>
     public RaftStoreException GiveUp(ClientCall call)
     {
         if (call.Outcome == WriteOutcome.NotApplied && _lastResponse is { } response)
@@ -60,15 +68,33 @@ internal sealed class FailedAttempts
             return response.ToException();
         }
 
-        string detail = call.Outcome == WriteOutcome.Unknown
-            ? $"{NameOf(_lastEndpoint!)} {_last.Response?.Problem.Detail ?? _last.Describe()}"
-            : string.Join("; ", _noResponse.GroupBy(one => one.Value, one => NameOf(one.Key)).Select(group => $"{string.Join(", ", group)} {group.Key}"));
+        string detail =
+            call.Outcome == WriteOutcome.Unknown
+                ? $"{NameOf(_lastEndpoint!)} {_last.Response?.Problem.Detail ?? _last.Describe()}"
+                : string.Join(
+                    "; ",
+                    _noResponse
+                        .GroupBy(one => one.Value, one => NameOf(one.Key))
+                        .Select(group => $"{string.Join(", ", group)} {group.Key}")
+                );
         RaftStoreErrorCode code = _last.Response?.Code
-            ?? (_last.Error is InvalidDataException ? RaftStoreErrorCode.ValueTooLarge
-                : _last.TimedOut ? RaftStoreErrorCode.Timeout : RaftStoreErrorCode.Unreachable);
-        return new RaftStoreException(code, call.Outcome, detail, _last.Error) { Detail = detail, Endpoint = _lastEndpoint, Attempts = call.Attempts };
+            ?? (
+                _last.Error is InvalidDataException ? RaftStoreErrorCode.ValueTooLarge
+                : _last.TimedOut ? RaftStoreErrorCode.Timeout
+                : RaftStoreErrorCode.Unreachable
+            );
+        return new RaftStoreException(code, call.Outcome, detail, _last.Error)
+        {
+            Detail = detail,
+            Endpoint = _lastEndpoint,
+            Attempts = call.Attempts,
+        };
     }
 
-    /// <summary>The endpoint's host and port. The port is shown even if it is the scheme's default, to help a user who forgot to specify one.</summary>
-    private static string NameOf(Uri endpoint) => endpoint.IsDefaultPort ? $"{endpoint.Host}:{endpoint.Port}" : endpoint.Authority;
+    /// <summary>
+    /// The endpoint's host and port. The port is shown even if it is the scheme's default, to help a user who forgot to
+    /// specify one.
+    /// </summary>
+    private static string NameOf(Uri endpoint) =>
+        endpoint.IsDefaultPort ? $"{endpoint.Host}:{endpoint.Port}" : endpoint.Authority;
 }

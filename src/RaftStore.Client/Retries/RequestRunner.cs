@@ -4,26 +4,43 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>Sends a request, and retries it if that is safe. Reads may always be retried, and so may writes that are idempotent or have an idempotency key. A
-/// write that is unsafe to repeat is retried only if the node reported "not applied", or if nothing was sent.</summary>
+/// <summary>
+/// Sends a request, and retries it if that is safe. Reads may always be retried, and so may writes that are idempotent
+/// or have an idempotency key. A write that is unsafe to repeat is retried only if the node reported "not applied", or
+/// if nothing was sent.
+/// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class RequestRunner : IAsyncDisposable
 {
-    /// <summary>The slowest expected upload rate. Each attempt gets enough extra time to upload its body at that rate.</summary>
+    /// <summary>
+    /// The slowest expected upload rate. Each attempt gets enough extra time to upload its body at that rate.
+    /// </summary>
     private const double BodyBytesPerSecond = 256 << 10;
 
-    /// <summary>How long the first call waits for the member list if only one endpoint is configured. The member list lets later calls fail over to other
-    /// nodes.</summary>
+    /// <summary>
+    /// How long the first call waits for the member list if only one endpoint is configured. The member list lets later
+    /// calls fail over to other nodes.
+    /// </summary>
     private static readonly TimeSpan DiscoveryWait = TimeSpan.FromMilliseconds(300);
 
-    /// <summary>How long watches and lock waits pause between attempts with refused credentials. A node asks its leader about each refusal.</summary>
+    /// <summary>
+    /// How long watches and lock waits pause between attempts with refused credentials. A node asks its leader about
+    /// each refusal.
+    /// </summary>
     private static readonly TimeSpan RefusalDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>How many calls of each lane run at a time. The lanes that share a connection must fit into the 512 streams that every node allows. Writes get
-    /// the most, because they take longest, and concurrent gets share requests.</summary>
+    /// <summary>
+    /// How many calls of each lane run at a time. The lanes that share a connection must fit into the 512 streams that
+    /// every node allows. Writes get the most, because they take longest, and concurrent gets share requests.
+    /// </summary>
     private static readonly (CallLane Lane, int Count)[] MaxCalls =
     [
-        (CallLane.Writes, 256), (CallLane.Reads, 96), (CallLane.StaleReads, 64), (CallLane.Housekeeping, 64), (CallLane.Watches, 64), (CallLane.Heartbeats, 64),
+        (CallLane.Writes, 256),
+        (CallLane.Reads, 96),
+        (CallLane.StaleReads, 64),
+        (CallLane.Housekeeping, 64),
+        (CallLane.Watches, 64),
+        (CallLane.Heartbeats, 64),
     ];
 
     private readonly ClientContext _context;
@@ -50,7 +67,10 @@ internal sealed class RequestRunner : IAsyncDisposable
         _cluster = new ClusterIdGuard(context, _transport, Endpoints, _monitor, Restores);
         _credentials = new CredentialSource(context);
         _sessions = new WriteSessionProvider(context, this);
-        _discovery = context.Options.DiscoverMembers || context.Options.Zone is not null ? new MemberDiscovery(context, this) : null;
+        _discovery =
+            context.Options.DiscoverMembers || context.Options.Zone is not null
+                ? new MemberDiscovery(context, this)
+                : null;
         _hasStartedDiscovery = _discovery is null;
         _queues = MaxCalls.ToDictionary(limit => limit.Lane, limit => new CallQueue(context, _monitor, limit.Count));
         _budget = new RetryBudget(context);
@@ -77,8 +97,10 @@ internal sealed class RequestRunner : IAsyncDisposable
         _transport.Dispose();
     }
 
-    /// <summary>Updates the member list and the members' advertised addresses. Triggers probes if there is a new address, or if the nearby members have
-    /// changed.</summary>
+    /// <summary>
+    /// Updates the member list and the members' advertised addresses. Triggers probes if there is a new address, or if
+    /// the nearby members have changed.
+    /// </summary>
     public void Advertise(IReadOnlyCollection<Uri> addresses, IEnumerable<ClusterMember> members)
     {
         bool hasNewAddress = _context.Options.DiscoverMembers && Endpoints.SetAdvertised(addresses);
@@ -97,7 +119,9 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>Throws with the outcome "not applied" if the caller has cancelled or the client is being disposed of.</summary>
+    /// <summary>
+    /// Throws with the outcome "not applied" if the caller has cancelled or the client is being disposed of.
+    /// </summary>
     public void ThrowIfInterrupted(CancellationToken caller)
     {
         if (caller.IsCancellationRequested || _monitor.IsClosing)
@@ -106,33 +130,55 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits before an operation is repeated. The wait ends early if the caller cancels or the client is disposed of.</summary>
+    /// <summary>
+    /// Waits before an operation is repeated. The wait ends early if the caller cancels or the client is disposed of.
+    /// </summary>
     public Task PauseAsync(CancellationToken caller) =>
-        DelayAsync(new ClientCall(ApiRequest.Get(""), TimeSpan.MaxValue, caller), _credentials.AwaitsRenewal ? RefusalDelay : _context.Options.RetryDelay);
+        DelayAsync(
+            new ClientCall(ApiRequest.Get(""), TimeSpan.MaxValue, caller),
+            _credentials.AwaitsRenewal ? RefusalDelay : _context.Options.RetryDelay
+        );
 
     /// <summary>Runs a request, and parses the JSON of a successful response.</summary>
-    /// <exception cref="RaftStoreException">The request failed or was refused, or its response is malformed.</exception>
+    /// <exception cref="RaftStoreException">
+    /// The request failed or was refused, or its response is malformed.
+    /// </exception>
     public async Task<T> RunAsync<T>(ApiRequest request, JsonTypeInfo<T> type, CancellationToken caller) =>
         (await RunAsync(request, caller).ConfigureAwait(false)).Read(type);
 
-    /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
-    /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
+    /// <summary>
+    /// Retries until a node gives a final response: a success, or a refusal that a retry would not change.
+    /// </summary>
+    /// <exception cref="RaftStoreException">
+    /// There was no final response in time, or the outcome of a write is unknown.
+    /// </exception>
     /// <exception cref="RaftStoreCanceledException">The <paramref name="caller"/> token was cancelled.</exception>
     /// <exception cref="RaftStoreDisposedException">The client was disposed of.</exception>
-    public ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller) => RunAsync(request, TimeSpan.MaxValue, caller);
+    public ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller) =>
+        RunAsync(request, TimeSpan.MaxValue, caller);
 
-    /// <summary>Runs a request like the overload above, but with a timeout that may be shorter than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
+    /// <summary>
+    /// Runs a request like the overload above, but with a timeout that may be shorter than
+    /// <see cref="RaftStoreClientOptions.Timeout"/>.
+    /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<ApiResponse> RunAsync(ApiRequest request, TimeSpan timeout, CancellationToken caller)
     {
         TimeSpan startedAt = _context.Now;
-        ClientCall call = new(request, startedAt + ClientContext.Min(_context.Options.Timeout, timeout) + request.Wait, caller);
+        ClientCall call = new(
+            request,
+            startedAt + ClientContext.Min(_context.Options.Timeout, timeout) + request.Wait,
+            caller
+        );
         using Activity? activity = RaftStoreTelemetry.Start(request);
         (ApiResponse? response, string? error) = (null, null);
         CallQueue? entered = null;
         try
         {
-            if (_queues.TryGetValue(request.Lane, out CallQueue? queue) && !await queue.EnterAsync(call).ConfigureAwait(false))
+            if (
+                _queues.TryGetValue(request.Lane, out CallQueue? queue)
+                && !await queue.EnterAsync(call).ConfigureAwait(false)
+            )
             {
                 ThrowIfInterrupted(call);
                 throw queue.TimedOut();
@@ -140,7 +186,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
             entered = queue;
             RetrySchedule? retries = null;
-            for (NodeEndpoint? next = null; ;)
+            for (NodeEndpoint? next = null; ; )
             {
                 ThrowIfInterrupted(call);
                 if (!TryPrepare(call))
@@ -150,7 +196,9 @@ internal sealed class RequestRunner : IAsyncDisposable
 
                 Restores.Bind(call);
                 bool isDirect = request.OnlyEndpoint is not null;
-                NodeEndpoint node = call.Node = isDirect ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true) : next ?? Endpoints.First(request);
+                NodeEndpoint node = call.Node = isDirect
+                    ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true)
+                    : next ?? Endpoints.First(request);
                 CallAttempt attempt = _monitor.Begin(call, isDirect ? null : node, LimitOf(call, retries));
                 call.Attempts++;
                 AttemptResult result = await _transport.SendAsync(node, attempt).ConfigureAwait(false);
@@ -167,7 +215,12 @@ internal sealed class RequestRunner : IAsyncDisposable
                     return final;
                 }
 
-                next = await RetryAsync(attempt, result, retries ??= new RetrySchedule(_context, Endpoints, _budget, call)).ConfigureAwait(false);
+                next = await RetryAsync(
+                        attempt,
+                        result,
+                        retries ??= new RetrySchedule(_context, Endpoints, _budget, call)
+                    )
+                    .ConfigureAwait(false);
             }
         }
         catch (Exception e)
@@ -195,30 +248,64 @@ internal sealed class RequestRunner : IAsyncDisposable
     }
 
     private static Exception Interrupted(WriteOutcome outcome, CancellationToken caller) =>
-        caller.IsCancellationRequested ? new RaftStoreCanceledException(outcome, caller) : new RaftStoreDisposedException(outcome);
+        caller.IsCancellationRequested
+            ? new RaftStoreCanceledException(outcome, caller)
+            : new RaftStoreDisposedException(outcome);
 
-    /// <summary>Whether a retry is useless or unsafe. Status 507 (disk full) is retried if the write's outcome is unknown. A node with a full disk refuses a
-    /// retry without looking up the earlier attempt's result, but another node may return that result.</summary>
-    private static bool IsFinal(ClientCall call, ApiResponse response) => response.IsSuccess || (call.MustNotRepeat
-        ? !((response.Status is 429 or 503 || response.IsOfAnotherCluster) && response.Problem.Outcome == "not-applied")
-        : !(response.Status is 408 or 429 or (>= 500 and not 507) || response.IsOfAnotherCluster
-            || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)));
+    /// <summary>
+    /// Whether a retry is useless or unsafe. Status 507 (disk full) is retried if the write's outcome is unknown. A
+    /// node with a full disk refuses a retry without looking up the earlier attempt's result, but another node may
+    /// return that result.
+    /// </summary>
+    private static bool IsFinal(ClientCall call, ApiResponse response) =>
+        response.IsSuccess
+        || (
+            call.MustNotRepeat
+                ? !(
+                    (response.Status is 429 or 503 || response.IsOfAnotherCluster)
+                    && response.Problem.Outcome == "not-applied"
+                )
+                : !(
+                    response.Status is 408 or 429 or (>= 500 and not 507)
+                    || response.IsOfAnotherCluster
+                    || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)
+                )
+        );
 
-    /// <summary>Whether to retry with new credentials or a new session. The server does not recognize a retried write that has other credentials or another
-    /// session. Such a retry is therefore allowed only if the write is idempotent or was certainly not applied.</summary>
-    private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) => response.Code switch
-    {
-        RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden => !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
-            && (call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable) && _credentials.TryRenew(call, response),
-        RaftStoreErrorCode.SessionExpired => call.SessionWrite is not null && retries?.HasReplacedSession != true && call.Outcome == WriteOutcome.NotApplied,
-        _ => false,
-    };
+    /// <summary>
+    /// Whether to retry with new credentials or a new session. The server does not recognize a retried write that has
+    /// other credentials or another session. Such a retry is therefore allowed only if the write is idempotent or was
+    /// certainly not applied.
+    /// </summary>
+    private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) =>
+        response.Code switch
+        {
+            RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden => !call.Request.IsAnonymous
+                && retries?.HasRefreshedCredentials != true
+                && (call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable)
+                && _credentials.TryRenew(call, response),
+            RaftStoreErrorCode.SessionExpired => call.SessionWrite is not null
+                && retries?.HasReplacedSession != true
+                && call.Outcome == WriteOutcome.NotApplied,
+            _ => false,
+        };
 
-    /// <summary>Blames an outage on a certificate, which the call's own attempts may not show; null if no certificate is the cause.</summary>
+    /// <summary>
+    /// Blames an outage on a certificate, which the call's own attempts may not show; null if no certificate is the
+    /// cause.
+    /// </summary>
     private RaftStoreException? Explain(Exception error)
     {
-        if (error is not RaftStoreException { Code: RaftStoreErrorCode.Timeout or RaftStoreErrorCode.Unreachable, Status: null, Detail: not null } e
-            || Endpoints.CertificateProblem is not { } problem)
+        if (
+            error
+                is not RaftStoreException
+                {
+                    Code: RaftStoreErrorCode.Timeout or RaftStoreErrorCode.Unreachable,
+                    Status: null,
+                    Detail: not null
+                } e
+            || Endpoints.CertificateProblem is not { } problem
+        )
         {
             return null;
         }
@@ -239,11 +326,15 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>The barrier task that a write must await before its first attempt. Logins skip the write barrier, because the barrier task may itself be
-    /// waiting for a login.</summary>
-    private Task BarrierOf(ClientCall call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
+    /// <summary>
+    /// The barrier task that a write must await before its first attempt. Logins skip the write barrier, because the
+    /// barrier task may itself be waiting for a login.
+    /// </summary>
+    private Task BarrierOf(ClientCall call) =>
+        call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
 
-    private bool NeedsKey(ClientCall call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
+    private bool NeedsKey(ClientCall call) =>
+        call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
 
     /// <summary>Sets a call's credentials and idempotency key, if both are available without waiting.</summary>
     private bool TryPrepare(ClientCall call)
@@ -259,7 +350,10 @@ internal sealed class RequestRunner : IAsyncDisposable
             call.Authorization = credentials.Result?.Authorization;
         }
 
-        if ((request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery && !Restores.IsSwitching)) || !BarrierOf(call).IsCompleted)
+        if (
+            (request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery && !Restores.IsSwitching))
+            || !BarrierOf(call).IsCompleted
+        )
         {
             return false;
         }
@@ -272,18 +366,26 @@ internal sealed class RequestRunner : IAsyncDisposable
         return !NeedsKey(call);
     }
 
-    /// <summary>The slow path of <see cref="TryPrepare"/>: waits for what the call still needs, such as credentials or a session.</summary>
+    /// <summary>
+    /// The slow path of <see cref="TryPrepare"/>: waits for what the call still needs, such as credentials or a
+    /// session.
+    /// </summary>
     private async Task PrepareAsync(ClientCall call)
     {
         Task barrier = BarrierOf(call);
 
-        // This call may be waiting for another request that times out at the same moment. Wait slightly past this call's deadline, to report the other
-        // request's more specific error.
+        // This call may be waiting for another request that times out at the same moment. Wait slightly past this
+        // call's deadline, to report the other request's more specific error.
         CallAttempt wait = _monitor.Begin(
-            call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptTimeoutMonitor.Tick : TimeSpan.Zero));
+            call,
+            node: null,
+            call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptTimeoutMonitor.Tick : TimeSpan.Zero)
+        );
         try
         {
-            call.Authorization = call.Credentials is { } credentials ? (await credentials.WaitAsync(wait.Token).ConfigureAwait(false))?.Authorization : null;
+            call.Authorization = call.Credentials is { } credentials
+                ? (await credentials.WaitAsync(wait.Token).ConfigureAwait(false))?.Authorization
+                : null;
             if (call.Request.OnlyEndpoint is null)
             {
                 await _cluster.VerifyAsync(call, wait.Token).ConfigureAwait(false);
@@ -301,8 +403,10 @@ internal sealed class RequestRunner : IAsyncDisposable
         catch (OperationCanceledException e)
         {
             ThrowIfInterrupted(call);
-            string detail = $"{string.Join(", ", Endpoints.All.Select(node => node.Address.Authority))} could not be reached in time";
-            throw call.Failures?.GiveUp(call) ?? new RaftStoreException(RaftStoreErrorCode.Timeout, call.Outcome, detail, e) { Detail = detail };
+            string detail =
+                $"{string.Join(", ", Endpoints.All.Select(node => node.Address.Authority))} could not be reached in time";
+            throw call.Failures?.GiveUp(call)
+                ?? new RaftStoreException(RaftStoreErrorCode.Timeout, call.Outcome, detail, e) { Detail = detail };
         }
         catch (RaftStoreException e) when (call.Outcome != e.Outcome)
         {
@@ -316,14 +420,17 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     private async Task StartDiscoveryAsync(ClientCall call, CancellationToken cancellationToken)
     {
-        // A login must not start member discovery. The login and the discovery could deadlock, because discovery may need the login's credentials.
+        // A login must not start member discovery. The login and the discovery could deadlock, because discovery may
+        // need the login's credentials.
         if (!_hasStartedDiscovery && !call.Request.IsAnonymous)
         {
             _hasStartedDiscovery = true;
             Task first = _discovery!.StartAsync();
             if (Endpoints.All.Length == 1)
             {
-                await first.WaitAsync(DiscoveryWait, ClientRuntime.SystemClock, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await first
+                    .WaitAsync(DiscoveryWait, ClientRuntime.SystemClock, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -337,25 +444,36 @@ internal sealed class RequestRunner : IAsyncDisposable
             {
                 return await opening.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
-            catch (RaftStoreException e) when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
+            catch (RaftStoreException e)
+                when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
             {
-                // This call shared an earlier call's request for a session, and that request failed. This call has enough time left to request a session
-                // itself.
+                // This call shared an earlier call's request for a session, and that request failed. This call has
+                // enough time left to request a session itself.
             }
         }
     }
 
-    /// <summary>Returns the deadline of an attempt. <see cref="CallAttempt.BeginSending"/> extends it for a write that must not be repeated.</summary>
+    /// <summary>
+    /// Returns the deadline of an attempt. <see cref="CallAttempt.BeginSending"/> extends it for a write that must not
+    /// be repeated.
+    /// </summary>
     private TimeSpan LimitOf(ClientCall call, RetrySchedule? retries)
     {
         ApiRequest request = call.Request;
-        TimeSpan timeout = (ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout) * (1 << Math.Min(retries?.Timeouts ?? 0, 10)))
-            + TimeSpan.FromSeconds(request.Body.Length / BodyBytesPerSecond) + request.Wait;
+        TimeSpan timeout =
+            (
+                ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout)
+                * (1 << Math.Min(retries?.Timeouts ?? 0, 10))
+            )
+            + TimeSpan.FromSeconds(request.Body.Length / BodyBytesPerSecond)
+            + request.Wait;
         return ClientContext.Min(_context.Now + timeout, call.Deadline);
     }
 
-    /// <summary>Updates the node's circuit breaker. Cancelled calls count too, so that the client switches to another node even if its callers have short
-    /// deadlines.</summary>
+    /// <summary>
+    /// Updates the node's circuit breaker. Cancelled calls count too, so that the client switches to another node even
+    /// if its callers have short deadlines.
+    /// </summary>
     private void Observe(CallAttempt attempt, AttemptResult result)
     {
         if (attempt.Node is not { } node || _monitor.HasEnded(attempt.Call))
@@ -399,8 +517,16 @@ internal sealed class RequestRunner : IAsyncDisposable
         FailedAttempts failures = call.Failures ??= new FailedAttempts();
         failures.Add(call.Node!.Address, result);
         ThrowIfInterrupted(call);
-        ClientLog.AttemptFailed(_context.Log, call.Attempts, call.Request.Operation, call.Node.Origin, result.Describe());
-        _queues.GetValueOrDefault(call.Request.Lane)?.NoteFailure($"{call.Node.Address.Authority} {result.Response?.Problem.Detail ?? result.Describe()}");
+        ClientLog.AttemptFailed(
+            _context.Log,
+            call.Attempts,
+            call.Request.Operation,
+            call.Node.Origin,
+            result.Describe()
+        );
+        _queues
+            .GetValueOrDefault(call.Request.Lane)
+            ?.NoteFailure($"{call.Node.Address.Authority} {result.Response?.Problem.Detail ?? result.Describe()}");
         if (call.MustNotRepeat && result.Response is null && result.MayHaveBeenSent)
         {
             throw failures.GiveUp(call);
@@ -409,7 +535,10 @@ internal sealed class RequestRunner : IAsyncDisposable
         switch (result.Response?.Code)
         {
             case RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden:
-                (call.Credentials, retries.HasRefreshedCredentials) = (_credentials.GetAsync(refused: call.Credentials), true);
+                (call.Credentials, retries.HasRefreshedCredentials) = (
+                    _credentials.GetAsync(refused: call.Credentials),
+                    true
+                );
                 failures.ForgetRefusal();
                 return null;
             case RaftStoreErrorCode.SessionExpired when call.SessionWrite is { } write:
@@ -443,7 +572,9 @@ internal sealed class RequestRunner : IAsyncDisposable
         if (delay > TimeSpan.Zero)
         {
             CallAttempt wait = _monitor.Begin(call, node: null, call.Deadline);
-            await ClientRuntime.Delay(delay, _context.Options.TimeProvider, wait.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ClientRuntime
+                .Delay(delay, _context.Options.TimeProvider, wait.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             wait.End();
         }
 

@@ -1,15 +1,22 @@
 namespace RaftStore.Client;
 
-/// <summary>Limits the retries of all calls together, so that retries cannot multiply the load on a cluster that is failing. A retry costs one token, and a
-/// retry that succeeds earns two. So retries are not limited while at least half of them succeed, as after a failover.</summary>
-/// <remarks>Thread-safe. Unlike with gRPC's retry throttling, a call without a token waits instead of failing, because an election makes all calls fail for a
-/// second or two.</remarks>
+/// <summary>
+/// Limits the retries of all calls together, so that retries cannot multiply the load on a cluster that is failing. A
+/// retry costs one token, and a retry that succeeds earns two. So retries are not limited while at least half of them
+/// succeed, as after a failover.
+/// </summary>
+/// <remarks>
+/// Thread-safe. Unlike with gRPC's retry throttling, a call without a token waits instead of failing, because an
+/// election makes all calls fail for a second or two.
+/// </remarks>
 internal sealed class RetryBudget(ClientContext context)
 {
     /// <summary>Enough for a few calls to retry through an election without waiting for tokens.</summary>
     public const int MaxTokens = 100;
 
-    /// <summary>The rate of retries while none succeeds. The client notices within 50 ms that the cluster has recovered.</summary>
+    /// <summary>
+    /// The rate of retries while none succeeds. The client notices within 50 ms that the cluster has recovered.
+    /// </summary>
     public const int TokensPerSecond = 20;
 
     private readonly object _gate = new();
@@ -21,7 +28,10 @@ internal sealed class RetryBudget(ClientContext context)
         lock (_gate)
         {
             TimeSpan now = context.Now;
-            (_tokens, _filledAt) = (Math.Min(_tokens + ((now - _filledAt).TotalSeconds * TokensPerSecond), MaxTokens), now);
+            (_tokens, _filledAt) = (
+                Math.Min(_tokens + ((now - _filledAt).TotalSeconds * TokensPerSecond), MaxTokens),
+                now
+            );
             bool hasToken = _tokens >= 1;
             _tokens -= hasToken ? 1 : 0;
             return hasToken;

@@ -1,12 +1,16 @@
 namespace RaftStore.Client;
 
-/// <summary>Chooses the node and the delay for each retry of one call. Retries run in rounds, with a backoff between them. Each round tries every usable node
-/// once, in order of preference.</summary>
+/// <summary>
+/// Chooses the node and the delay for each retry of one call. Retries run in rounds, with a backoff between them. Each
+/// round tries every usable node once, in order of preference.
+/// </summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, RetryBudget budget, ClientCall call)
 {
-    /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. With the default options, the maximum backoff is 320
-    /// ms.</summary>
+    /// <summary>
+    /// The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. With the default options,
+    /// the maximum backoff is 320 ms.
+    /// </summary>
     private const int MaxRetryDelayGrowth = 8;
 
     private readonly Backoff _backoff = new(context.Options.RetryDelay, MaxRetryDelayGrowth);
@@ -49,7 +53,9 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
         return (null, delay);
     }
 
-    /// <summary>Takes a token for the next attempt. Renewals, lock waits and the like need none, because a lock depends on them.</summary>
+    /// <summary>
+    /// Takes a token for the next attempt. Renewals, lock waits and the like need none, because a lock depends on them.
+    /// </summary>
     /// <returns>Null if the attempt may begin; otherwise how long to wait before asking again.</returns>
     /// <exception cref="RaftStoreException">The call gives up.</exception>
     public TimeSpan? Throttle(FailedAttempts failures)
@@ -79,7 +85,9 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
             left -= call.Request.Wait;
         }
 
-        return left > TimeSpan.Zero && (!call.MustNotRepeat || IsTimeFor(failures.SlowestRefusal, left)) ? left : throw failures.GiveUp(call);
+        return left > TimeSpan.Zero && (!call.MustNotRepeat || IsTimeFor(failures.SlowestRefusal, left))
+            ? left
+            : throw failures.GiveUp(call);
     }
 
     private NodeEndpoint? TakeNext()
@@ -104,8 +112,11 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
         return null;
     }
 
-    /// <summary>True if enough time is left to retry a write that a node has refused. A node without a leader waits for a while before it refuses a write. A
-    /// refused write is known to be "not applied", but if its retry timed out, the outcome would become "unknown".</summary>
+    /// <summary>
+    /// True if enough time is left to retry a write that a node has refused. A node without a leader waits for a while
+    /// before it refuses a write. A refused write is known to be "not applied", but if its retry timed out, the outcome
+    /// would become "unknown".
+    /// </summary>
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (context.Options.Timeout / 8);
 }

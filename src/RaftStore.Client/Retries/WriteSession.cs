@@ -1,16 +1,27 @@
 namespace RaftStore.Client;
 
-/// <summary>The client's side of a session (Raft thesis §6.3). Numbers the writes, and tracks which write results the server may discard.</summary>
-/// <remarks>Thread-safe. The server stores each write's result until the client acknowledges the write. The client can acknowledge a write as soon as it stops
-/// waiting for the result, even after a failure. A stuck write blocks the acknowledgement of later writes, but only until it times out. The server refuses a
-/// delayed write that the client has already acknowledged.</remarks>
+/// <summary>
+/// The client's side of a session (Raft thesis §6.3). Numbers the writes, and tracks which write results the server may
+/// discard.
+/// </summary>
+/// <remarks>
+/// Thread-safe. The server stores each write's result until the client acknowledges the write. The client can
+/// acknowledge a write as soon as it stops waiting for the result, even after a failure. A stuck write blocks the
+/// acknowledgement of later writes, but only until it times out. The server refuses a delayed write that the client has
+/// already acknowledged.
+/// </remarks>
 internal sealed class WriteSession(long id)
 {
-    /// <summary>Maximum writes per acknowledgement. One acknowledgement makes the server forget at most this many write results. The server keeps
-    /// unacknowledged write results for 10 minutes.</summary>
+    /// <summary>
+    /// Maximum writes per acknowledgement. One acknowledgement makes the server forget at most this many write results.
+    /// The server keeps unacknowledged write results for 10 minutes.
+    /// </summary>
     private const int MaxAckStep = 1000;
 
-    /// <summary>Under load, writes are acknowledged in batches of this size, because every acknowledgement changes the replicated state.</summary>
+    /// <summary>
+    /// Under load, writes are acknowledged in batches of this size, because every acknowledgement changes the
+    /// replicated state.
+    /// </summary>
     private const int WritesPerAck = 16;
 
     private readonly HashSet<long> _endedEarly = [];
@@ -36,7 +47,10 @@ internal sealed class WriteSession(long id)
         }
     }
 
-    /// <param name="isConfirmed">True if the write is known to have reached the state machine, so the acknowledgement that it carried has arrived too.</param>
+    /// <param name="isConfirmed">
+    /// True if the write is known to have reached the state machine, so the acknowledgement that it carried has arrived
+    /// too.
+    /// </param>
     public void End(SessionWrite write, bool isConfirmed)
     {
         lock (_endedEarly)
@@ -53,7 +67,9 @@ internal sealed class WriteSession(long id)
 }
 
 /// <summary>One write of a session.</summary>
-/// <param name="Ack">The highest sequence number whose result the server may discard; 0 if this write carries no acknowledgement.</param>
+/// <param name="Ack">
+/// The highest sequence number whose result the server may discard; 0 if this write carries no acknowledgement.
+/// </param>
 internal readonly record struct SessionWrite(WriteSession Session, long Sequence, long Ack)
 {
     public string Key => string.Create(CultureInfo.InvariantCulture, $"{Session.Id}.{Sequence}");

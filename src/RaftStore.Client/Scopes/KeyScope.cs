@@ -16,15 +16,24 @@ internal sealed class KeyScope(string prefix)
 
     public ByteSequence AddToPrefix(ByteSequence inner) => (byte[])[.. _all.Start.Span, .. inner.Span];
 
-    public ByteSequence Add(ByteSequence key) => key.IsEmpty ? throw new ArgumentException("A key has at least one byte.", nameof(key)) : AddToPrefix(key);
+    public ByteSequence Add(ByteSequence key) =>
+        key.IsEmpty ? throw new ArgumentException("A key has at least one byte.", nameof(key)) : AddToPrefix(key);
 
     /// <summary>An open end of the range becomes that end of the scope.</summary>
-    public KeyRange Add(KeyRange range) => range.IsOneKey ? KeyRange.Only(Add(range.Start))
+    public KeyRange Add(KeyRange range) =>
+        range.IsOneKey ? KeyRange.Only(Add(range.Start))
         : range.IsPrefix ? KeyRange.Prefix(Add(range.Start))
-        : KeyRange.Between(Add(range.Start.IsEmpty ? "\0" : range.Start), range.End.IsEmpty ? _all.End : Add(range.End));
+        : KeyRange.Between(
+            Add(range.Start.IsEmpty ? "\0" : range.Start),
+            range.End.IsEmpty ? _all.End : Add(range.End)
+        );
 
-    public TransactionRequest Add(TransactionRequest request) => new(
-        request.Compare?.Select(AddToSelector).ToArray(), request.Success?.Select(Add).ToArray(), request.Failure?.Select(Add).ToArray());
+    public TransactionRequest Add(TransactionRequest request) =>
+        new(
+            request.Compare?.Select(AddToSelector).ToArray(),
+            request.Success?.Select(Add).ToArray(),
+            request.Failure?.Select(Add).ToArray()
+        );
 
     public bool Contains(ByteSequence key) => key.Length > _all.Start.Length && key.Span.StartsWith(_all.Start.Span);
 
@@ -35,37 +44,50 @@ internal sealed class KeyScope(string prefix)
 
     public StoreEntry? RemoveOrNull(StoreEntry? entry) => entry is null ? null : Remove(entry);
 
-    public TxnResult Remove(TxnResult result) => new()
-    {
-        Succeeded = result.Succeeded,
-        Revision = result.Revision,
-        Operations = [.. result.Operations.Select(Remove)],
-    };
+    public TxnResult Remove(TxnResult result) =>
+        new()
+        {
+            Succeeded = result.Succeeded,
+            Revision = result.Revision,
+            Operations = [.. result.Operations.Select(Remove)],
+        };
 
-    public WatchUpdate Remove(WatchUpdate update) => new() { Revision = update.Revision, Changes = [.. update.Changes.Select(Remove)] };
+    public WatchUpdate Remove(WatchUpdate update) =>
+        new() { Revision = update.Revision, Changes = [.. update.Changes.Select(Remove)] };
 
-    private KeyChange Remove(KeyChange change) => new() { Kind = change.Kind, Entry = Remove(change.Entry), Previous = RemoveOrNull(change.Previous) };
+    private KeyChange Remove(KeyChange change) =>
+        new()
+        {
+            Kind = change.Kind,
+            Entry = Remove(change.Entry),
+            Previous = RemoveOrNull(change.Previous),
+        };
 
-    private TxnOperationResult Remove(TxnOperationResult result) => new()
-    {
-        Version = result.Version,
-        Deleted = result.Deleted,
-        Entries = [.. result.Entries.Select(Remove)],
-        HasMore = result.HasMore,
-        Nested = result.Nested is { } nested ? Remove(nested) : null,
-    };
+    private TxnOperationResult Remove(TxnOperationResult result) =>
+        new()
+        {
+            Version = result.Version,
+            Deleted = result.Deleted,
+            Entries = [.. result.Entries.Select(Remove)],
+            HasMore = result.HasMore,
+            Nested = result.Nested is { } nested ? Remove(nested) : null,
+        };
 
-    private TransactionOperation Add(TransactionOperation operation) => new(
-        operation.Put is { } put ? put with { Key = Add(new ByteSequence(put.Key)).Memory } : null,
-        operation.Delete is { } delete ? AddToSelector(delete) : null,
-        operation.Get is { } get ? AddToSelector(get) : null,
-        operation.Txn is { } nested ? Add(nested) : null);
+    private TransactionOperation Add(TransactionOperation operation) =>
+        new(
+            operation.Put is { } put ? put with { Key = Add(new ByteSequence(put.Key)).Memory } : null,
+            operation.Delete is { } delete ? AddToSelector(delete) : null,
+            operation.Get is { } get ? AddToSelector(get) : null,
+            operation.Txn is { } nested ? Add(nested) : null
+        );
 
     private T AddToSelector<T>(T selector)
         where T : KeySelector
     {
-        KeyRange range = selector.Key is { } key ? KeyRange.Only(key)
-            : selector.Prefix is { } inner ? KeyRange.Prefix(inner) : KeyRange.Between(selector.Start.GetValueOrDefault(), selector.End.GetValueOrDefault());
+        KeyRange range =
+            selector.Key is { } key ? KeyRange.Only(key)
+            : selector.Prefix is { } inner ? KeyRange.Prefix(inner)
+            : KeyRange.Between(selector.Start.GetValueOrDefault(), selector.End.GetValueOrDefault());
         return Add(range).ApplyTo(selector);
     }
 }

@@ -5,17 +5,25 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>Stores values as JSON, with System.Text.Json. A value that is not JSON of the requested type throws <see cref="JsonException"/>.</summary>
-/// <remarks>Unless you pass your own options, it includes public fields, reads names in any case, and allows NaN and infinities. Otherwise System.Text.Json
-/// behaves as documented: for example, it does not read a property without a public setter.</remarks>
+/// <summary>
+/// Stores values as JSON, with System.Text.Json. A value that is not JSON of the requested type throws
+/// <see cref="JsonException"/>.
+/// </summary>
+/// <remarks>
+/// Unless you pass your own options, it includes public fields, reads names in any case, and allows NaN and infinities.
+/// Otherwise System.Text.Json behaves as documented: for example, it does not read a property without a public setter.
+/// </remarks>
 public sealed class RaftStoreJsonSerializer : RaftStoreSerializer
 {
     private readonly JsonSerializerOptions _options;
 
     /// <summary>Uses reflection, which trimmed and native applications turn off.</summary>
-    public RaftStoreJsonSerializer() => _options = WithDefaults(new JsonSerializerOptions { TypeInfoResolver = Reflection() });
+    public RaftStoreJsonSerializer() =>
+        _options = WithDefaults(new JsonSerializerOptions { TypeInfoResolver = Reflection() });
 
-    /// <summary>Uses the types and options of a source-generated context. Works in trimmed and native applications.</summary>
+    /// <summary>
+    /// Uses the types and options of a source-generated context. Works in trimmed and native applications.
+    /// </summary>
     public RaftStoreJsonSerializer(JsonSerializerContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
@@ -44,16 +52,29 @@ public sealed class RaftStoreJsonSerializer : RaftStoreSerializer
         return options;
     }
 
-    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Trimming turns IsReflectionEnabledByDefault off.")]
-    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Native compilation turns IsReflectionEnabledByDefault off.")]
+    [UnconditionalSuppressMessage(
+        "Trimming",
+        "IL2026",
+        Justification = "Trimming turns IsReflectionEnabledByDefault off."
+    )]
+    [UnconditionalSuppressMessage(
+        "AOT",
+        "IL3050",
+        Justification = "Native compilation turns IsReflectionEnabledByDefault off."
+    )]
     private static IJsonTypeInfoResolver Reflection() =>
-        JsonSerializer.IsReflectionEnabledByDefault ? new DefaultJsonTypeInfoResolver() : JsonTypeInfoResolver.Combine();
+        JsonSerializer.IsReflectionEnabledByDefault
+            ? new DefaultJsonTypeInfoResolver()
+            : JsonTypeInfoResolver.Combine();
 
     private JsonTypeInfo<T> TypeOf<T>()
     {
         // Only read-only options cache their types.
         _options.MakeReadOnly();
-        return _options.TryGetTypeInfo(typeof(T), out JsonTypeInfo? type) ? (JsonTypeInfo<T>)type : throw new NotSupportedException(
-            $"The serializer does not know {typeof(T)}. Add it to a JsonSerializerContext, and set Serializer = new RaftStoreJsonSerializer(context).");
+        return _options.TryGetTypeInfo(typeof(T), out JsonTypeInfo? type)
+            ? (JsonTypeInfo<T>)type
+            : throw new NotSupportedException(
+                $"The serializer does not know {typeof(T)}. Add it to a JsonSerializerContext, and set Serializer = new RaftStoreJsonSerializer(context)."
+            );
     }
 }

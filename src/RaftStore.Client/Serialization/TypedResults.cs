@@ -5,7 +5,9 @@ using System.Runtime.CompilerServices;
 namespace RaftStore.Client;
 
 /// <summary>A whole listing, with typed values.</summary>
-/// <param name="Revision">The revision of the listing. To see every later change, start a watch at the next revision.</param>
+/// <param name="Revision">
+/// The revision of the listing. To see every later change, start a watch at the next revision.
+/// </param>
 /// <param name="Entries">The entries, in the requested order.</param>
 public sealed record ListResult<T>(long Revision, IReadOnlyList<Entry<T>> Entries);
 
@@ -14,7 +16,10 @@ public sealed record ListResult<T>(long Revision, IReadOnlyList<Entry<T>> Entrie
 /// <param name="Changes">The revision's changes, in the order of their operations.</param>
 public sealed record WatchUpdate<T>(long Revision, IReadOnlyList<KeyChange<T>> Changes);
 
-/// <summary>One change of one key. Reading <see cref="Entry"/> or <see cref="Previous"/> throws the serializer's exception if the value is bad.</summary>
+/// <summary>
+/// One change of one key. Reading <see cref="Entry"/> or <see cref="Previous"/> throws the serializer's exception if
+/// the value is bad.
+/// </summary>
 public sealed class KeyChange<T>
 {
     private readonly KeyChange _change;
@@ -35,15 +40,22 @@ public sealed class KeyChange<T>
     public Entry<T>? Previous => _change.Previous is { } previous ? _reader.ReadOnce(previous) : null;
 }
 
-/// <summary>A <see cref="StoreView"/> with typed values. Reading an entry throws the serializer's exception if its value is bad. Consecutive views share the
-/// objects of unchanged keys, so do not modify them.</summary>
-[SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "It is a view of the store first, and a dictionary second.")]
+/// <summary>
+/// A <see cref="StoreView"/> with typed values. Reading an entry throws the serializer's exception if its value is bad.
+/// Consecutive views share the objects of unchanged keys, so do not modify them.
+/// </summary>
+[SuppressMessage(
+    "Naming",
+    "CA1710:Identifiers should have correct suffix",
+    Justification = "It is a view of the store first, and a dictionary second."
+)]
 public sealed class StoreView<T> : IReadOnlyDictionary<ByteSequence, Entry<T>>
 {
     private readonly StoreView _view;
     private readonly EntryReader<T> _reader;
 
-    internal StoreView(StoreView view, EntryReader<T> reader) => (_view, _reader, Changes) = (view, reader, reader.Wrap(view.Changes));
+    internal StoreView(StoreView view, EntryReader<T> reader) =>
+        (_view, _reader, Changes) = (view, reader, reader.Wrap(view.Changes));
 
     /// <inheritdoc cref="StoreView.Revision"/>
     public long Revision => _view.Revision;
@@ -74,7 +86,8 @@ public sealed class StoreView<T> : IReadOnlyDictionary<ByteSequence, Entry<T>>
     }
 
     /// <inheritdoc/>
-    public IEnumerator<KeyValuePair<ByteSequence, Entry<T>>> GetEnumerator() => Values.Select(entry => KeyValuePair.Create(entry.Key, entry)).GetEnumerator();
+    public IEnumerator<KeyValuePair<ByteSequence, Entry<T>>> GetEnumerator() =>
+        Values.Select(entry => KeyValuePair.Create(entry.Key, entry)).GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 }
@@ -90,5 +103,6 @@ internal sealed class EntryReader<T>(IRaftStoreClient client)
     /// <summary>Returns the same result for as long as the entry is in use.</summary>
     public Entry<T> ReadOnce(StoreEntry entry) => _converted.GetValue(entry, Read);
 
-    public KeyChange<T>[] Wrap(IReadOnlyList<KeyChange> changes) => [.. changes.Select(change => new KeyChange<T>(change, this))];
+    public KeyChange<T>[] Wrap(IReadOnlyList<KeyChange> changes) =>
+        [.. changes.Select(change => new KeyChange<T>(change, this))];
 }

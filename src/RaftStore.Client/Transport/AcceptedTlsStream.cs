@@ -4,10 +4,16 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Client;
 
-/// <summary>A TLS connection that notices when the server refuses the client's certificate. In TLS 1.3, the client's handshake ends before the server has seen
-/// the certificate (RFC 8446, section 2). A refusal then looks like a connection that closes before its first byte.</summary>
-/// <remarks>An HTTP/2 server responds to the client's preface (RFC 9113, section 3.4). The write of the preface waits for that response, so no request is sent
-/// on a refused connection, and a write is known not to be applied. A node that is starting holds the response back, so the wait has a timeout.</remarks>
+/// <summary>
+/// A TLS connection that notices when the server refuses the client's certificate. In TLS 1.3, the client's handshake
+/// ends before the server has seen the certificate (RFC 8446, section 2). A refusal then looks like a connection that
+/// closes before its first byte.
+/// </summary>
+/// <remarks>
+/// An HTTP/2 server responds to the client's preface (RFC 9113, section 3.4). The write of the preface waits for that
+/// response, so no request is sent on a refused connection, and a write is known not to be applied. A node that is
+/// starting holds the response back, so the wait has a timeout.
+/// </remarks>
 internal sealed class AcceptedTlsStream : SequentialStream
 {
     private readonly SslStream _inner;
@@ -30,10 +36,19 @@ internal sealed class AcceptedTlsStream : SequentialStream
     }
 
     /// <summary>Wraps each TLS connection of a handler.</summary>
-    public static void Attach(SocketsHttpHandler handler) => handler.PlaintextStreamFilter = (context, _) => new(context.PlaintextStream is SslStream tls
-        ? new AcceptedTlsStream(tls, context.NegotiatedHttpVersion.Major == 2, handler.KeepAlivePingTimeout,
-            handler.SslOptions.ClientCertificateContext?.TargetCertificate ?? tls.LocalCertificate as X509Certificate2)
-        : context.PlaintextStream);
+    public static void Attach(SocketsHttpHandler handler) =>
+        handler.PlaintextStreamFilter = (context, _) =>
+            new(
+                context.PlaintextStream is SslStream tls
+                    ? new AcceptedTlsStream(
+                        tls,
+                        context.NegotiatedHttpVersion.Major == 2,
+                        handler.KeepAlivePingTimeout,
+                        handler.SslOptions.ClientCertificateContext?.TargetCertificate
+                            ?? tls.LocalCertificate as X509Certificate2
+                    )
+                    : context.PlaintextStream
+            );
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
         _isAccepted ? _inner.ReadAsync(buffer, cancellationToken) : ReadFirstAsync(buffer, cancellationToken);
@@ -53,7 +68,8 @@ internal sealed class AcceptedTlsStream : SequentialStream
 
     private static string Describe(X509Certificate2? certificate) =>
         certificate is null ? "closed the connection after the TLS handshake, so it may require a client certificate"
-        : PemFiles.DescribeDates(certificate) is { } dates ? $"refused the client certificate {certificate.Subject}, which {dates}"
+        : PemFiles.DescribeDates(certificate) is { } dates
+            ? $"refused the client certificate {certificate.Subject}, which {dates}"
         : $"closed the connection after the TLS handshake, so it probably refuses the client certificate {certificate.Subject} from {certificate.Issuer} "
             + "(the node's log says why)";
 
@@ -61,7 +77,9 @@ internal sealed class AcceptedTlsStream : SequentialStream
     {
         try
         {
-            return await _inner.ReadAsync(_firstByte).ConfigureAwait(false) > 0 ? null : new(Describe(certificate), _isHttp2, inner: null);
+            return await _inner.ReadAsync(_firstByte).ConfigureAwait(false) > 0
+                ? null
+                : new(Describe(certificate), _isHttp2, inner: null);
         }
         catch (Exception e) when (e is IOException or ObjectDisposedException or AuthenticationException)
         {
@@ -100,18 +118,26 @@ internal sealed class AcceptedTlsStream : SequentialStream
 
         try
         {
-            await (_isHttp2 ? WaitUntilAcceptedAsync(cancellationToken) : Task.CompletedTask).WaitAsync(_prefaceTimeout, cancellationToken)
+            await (_isHttp2 ? WaitUntilAcceptedAsync(cancellationToken) : Task.CompletedTask)
+                .WaitAsync(_prefaceTimeout, cancellationToken)
                 .ConfigureAwait(false);
         }
         catch (TimeoutException e)
         {
-            throw new ConnectionRejectedException("does not respond over HTTP/2; it may be starting", isBeforeRequests: true, e);
+            throw new ConnectionRejectedException(
+                "does not respond over HTTP/2; it may be starting",
+                isBeforeRequests: true,
+                e
+            );
         }
     }
 }
 
-/// <summary>The server has sent nothing on a new TLS connection. The message is a phrase that follows the server's address.</summary>
-internal sealed class ConnectionRejectedException(string message, bool isBeforeRequests, Exception? inner) : IOException(message, inner)
+/// <summary>
+/// The server has sent nothing on a new TLS connection. The message is a phrase that follows the server's address.
+/// </summary>
+internal sealed class ConnectionRejectedException(string message, bool isBeforeRequests, Exception? inner)
+    : IOException(message, inner)
 {
     /// <summary>Whether it is certain that no request was sent on the connection.</summary>
     public bool IsBeforeRequests => isBeforeRequests;

@@ -20,18 +20,26 @@ internal sealed record ApiRequest
     /// <summary>The request's name in traces, metrics and logs.</summary>
     public string Operation { get; init; } = Admin;
 
-    /// <summary>Whether the request may change the store. A write is retried only if there is no risk of applying it twice.</summary>
+    /// <summary>
+    /// Whether the request may change the store. A write is retried only if there is no risk of applying it twice.
+    /// </summary>
     public bool IsWrite { get; init; }
 
-    /// <summary>Whether the request needs a node that has a leader. If true, the client tries the leader first.</summary>
+    /// <summary>
+    /// Whether the request needs a node that has a leader. If true, the client tries the leader first.
+    /// </summary>
     public bool PrefersLeader { get; init; }
 
-    /// <summary>Whether the request reads key-value data. Requests that read keys go first to nodes in the client's zone, even if <see cref="PrefersLeader"/>
-    /// is set.</summary>
+    /// <summary>
+    /// Whether the request reads key-value data. Requests that read keys go first to nodes in the client's zone, even
+    /// if <see cref="PrefersLeader"/> is set.
+    /// </summary>
     public bool IsKeyRead { get; init; }
 
-    /// <summary>Whether the write gets a sequence number in the client's session. A write with an <see cref="IdempotencyKey"/> does not use the
-    /// session.</summary>
+    /// <summary>
+    /// Whether the write gets a sequence number in the client's session. A write with an <see cref="IdempotencyKey"/>
+    /// does not use the session.
+    /// </summary>
     public bool UsesSession { get; init; }
 
     /// <summary>The caller's idempotency key; null for none.</summary>
@@ -43,13 +51,22 @@ internal sealed record ApiRequest
     /// <summary>Whether the write is safe to repeat even without an idempotency key.</summary>
     public bool IsRepeatable { get; init; }
 
-    /// <summary>How long the node may hold the request before it responds, as in a lock wait. The client adds this time to its timeout.</summary>
+    /// <summary>
+    /// How long the node may hold the request before it responds, as in a lock wait. The client adds this time to its
+    /// timeout.
+    /// </summary>
     public TimeSpan Wait { get; init; }
 
-    /// <summary>The timeout of the first attempt, used if it is shorter than <see cref="RaftStoreClientOptions.AttemptTimeout"/>.</summary>
+    /// <summary>
+    /// The timeout of the first attempt, used if it is shorter than
+    /// <see cref="RaftStoreClientOptions.AttemptTimeout"/>.
+    /// </summary>
     public TimeSpan AttemptTimeout { get; init; } = TimeSpan.MaxValue;
 
-    /// <summary>The size limit of this request's response, used if it is lower than <see cref="RaftStoreClientOptions.MaxResponseBytes"/>.</summary>
+    /// <summary>
+    /// The size limit of this request's response, used if it is lower than
+    /// <see cref="RaftStoreClientOptions.MaxResponseBytes"/>.
+    /// </summary>
     public int MaxResponseBytes { get; init; } = int.MaxValue;
 
     /// <summary>The body; empty for none.</summary>
@@ -76,19 +93,29 @@ internal sealed record ApiRequest
     /// <summary>Whether the caller reads the body of a 200 response as a stream.</summary>
     public StreamKind Stream { get; init; }
 
-    /// <summary>The queue in which the call waits if too many are running. By default, it follows from the other properties.</summary>
+    /// <summary>
+    /// The queue in which the call waits if too many are running. By default, it follows from the other properties.
+    /// </summary>
     public CallLane Lane
     {
-        get => _lane ?? (Wait > TimeSpan.Zero || IsAnonymous || OnlyEndpoint is not null ? CallLane.None
-            : IsWrite ? CallLane.Writes : PrefersLeader ? CallLane.Reads : CallLane.StaleReads);
+        get =>
+            _lane
+            ?? (
+                Wait > TimeSpan.Zero || IsAnonymous || OnlyEndpoint is not null ? CallLane.None
+                : IsWrite ? CallLane.Writes
+                : PrefersLeader ? CallLane.Reads
+                : CallLane.StaleReads
+            );
         init => _lane = value;
     }
 
     /// <summary>Whether the request is internal to the client. Internal requests are not traced.</summary>
     public bool IsBackground { get; init; }
 
-    /// <summary>Whether the request may run while the client is being disposed of. Such requests ensure that disposal leaves no lock or session
-    /// behind.</summary>
+    /// <summary>
+    /// Whether the request may run while the client is being disposed of. Such requests ensure that disposal leaves no
+    /// lock or session behind.
+    /// </summary>
     public bool IsCleanup { get; init; }
 
     /// <summary>Whether the request is sent without credentials.</summary>
@@ -98,25 +125,52 @@ internal sealed record ApiRequest
     public bool IsLongRunning => Wait > TimeSpan.Zero || Stream == StreamKind.Watch;
 
     /// <summary>A read. A linearizable read goes to the leader first.</summary>
-    public static ApiRequest Get(string target, string operation = Admin, ReadConsistency consistency = ReadConsistency.Linearizable) =>
-        new() { Operation = operation, Method = HttpMethod.Get, Target = target, PrefersLeader = consistency == ReadConsistency.Linearizable };
+    public static ApiRequest Get(
+        string target,
+        string operation = Admin,
+        ReadConsistency consistency = ReadConsistency.Linearizable
+    ) =>
+        new()
+        {
+            Operation = operation,
+            Method = HttpMethod.Get,
+            Target = target,
+            PrefersLeader = consistency == ReadConsistency.Linearizable,
+        };
 
     /// <summary>Creates a request that reads keys; see <see cref="IsKeyRead"/>.</summary>
-    public static ApiRequest Read(string target, string operation, ReadConsistency consistency = ReadConsistency.Linearizable) => new()
-    {
-        Operation = operation,
-        Method = HttpMethod.Get,
-        Target = target,
-        PrefersLeader = consistency == ReadConsistency.Linearizable,
-        IsKeyRead = true,
-    };
+    public static ApiRequest Read(
+        string target,
+        string operation,
+        ReadConsistency consistency = ReadConsistency.Linearizable
+    ) =>
+        new()
+        {
+            Operation = operation,
+            Method = HttpMethod.Get,
+            Target = target,
+            PrefersLeader = consistency == ReadConsistency.Linearizable,
+            IsKeyRead = true,
+        };
 
     /// <summary>Creates a write request, which tries the leader first.</summary>
     public static ApiRequest Write(HttpMethod method, string target, string operation = Admin) =>
-        new() { Operation = operation, Method = method, Target = target, IsWrite = true, PrefersLeader = true };
+        new()
+        {
+            Operation = operation,
+            Method = method,
+            Target = target,
+            IsWrite = true,
+            PrefersLeader = true,
+        };
 
     /// <summary>The same request with a JSON body.</summary>
-    public ApiRequest WithJson<T>(T body, JsonTypeInfo<T> type) => this with { Body = JsonSerializer.SerializeToUtf8Bytes(body, type), ContentType = Json };
+    public ApiRequest WithJson<T>(T body, JsonTypeInfo<T> type) =>
+        this with
+        {
+            Body = JsonSerializer.SerializeToUtf8Bytes(body, type),
+            ContentType = Json,
+        };
 }
 
 /// <summary>How a streamed response is treated if its node fails.</summary>

@@ -3,7 +3,10 @@ using System.Security.Authentication;
 
 namespace RaftStore.Client;
 
-/// <summary>The result of one attempt: a response or an error. For an error, the result also records whether the request may have been sent.</summary>
+/// <summary>
+/// The result of one attempt: a response or an error. For an error, the result also records whether the request may
+/// have been sent.
+/// </summary>
 internal readonly struct AttemptResult
 {
     public AttemptResult(ApiResponse response)
@@ -36,7 +39,9 @@ internal readonly struct AttemptResult
     {
         if (Response is { } response)
         {
-            return response.IsSuccess || response.IsOfAnotherCluster ? "is not a node of this cluster" : $"returned {response.Status}";
+            return response.IsSuccess || response.IsOfAnotherCluster
+                ? "is not a node of this cluster"
+                : $"returned {response.Status}";
         }
 
         if (!TimedOut && Find<ConnectionRejectedException>(Error) is { } refusal)
@@ -46,41 +51,60 @@ internal readonly struct AttemptResult
 
         if (!MayHaveBeenSent)
         {
-            return TlsErrorOf(Error) ?? Find<SocketException>(Error)?.SocketErrorCode switch
-            {
-                SocketError.ConnectionRefused => "refused the connection",
-                SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain => "cannot be found (no such host name)",
-                SocketError.HostUnreachable or SocketError.NetworkUnreachable => "is unreachable",
-                { } other => $"could not be reached ({other})",
-                null when !TimedOut && Find<IOException>(Error) is not null => "closed the connection before it responded",
-                null => "could not be reached in time",
-            };
+            return TlsErrorOf(Error)
+                ?? Find<SocketException>(Error)?.SocketErrorCode switch
+                {
+                    SocketError.ConnectionRefused => "refused the connection",
+                    SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain =>
+                        "cannot be found (no such host name)",
+                    SocketError.HostUnreachable or SocketError.NetworkUnreachable => "is unreachable",
+                    { } other => $"could not be reached ({other})",
+                    null when !TimedOut && Find<IOException>(Error) is not null =>
+                        "closed the connection before it responded",
+                    null => "could not be reached in time",
+                };
         }
 
-        return TimedOut ? "did not respond in time" : Error is InvalidDataException ? Error.Message : "closed the connection before it responded";
+        return TimedOut ? "did not respond in time"
+            : Error is InvalidDataException ? Error.Message
+            : "closed the connection before it responded";
     }
 
     /// <summary>Whether the error occurred before a connection was established.</summary>
-    /// <param name="isCancelled">Whether the attempt was cancelled. The HTTP handler also throws OperationCanceledException when connecting times out.</param>
-    public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled
-        : Find<ConnectionRejectedException>(error) is { IsBeforeRequests: true } || (error as HttpRequestException)?.HttpRequestError
-            is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;
+    /// <param name="isCancelled">
+    /// Whether the attempt was cancelled. The HTTP handler also throws OperationCanceledException when connecting times
+    /// out.
+    /// </param>
+    public static bool NeverConnected(Exception? error, bool isCancelled) =>
+        error is OperationCanceledException
+            ? !isCancelled
+            : Find<ConnectionRejectedException>(error) is { IsBeforeRequests: true }
+                || (error as HttpRequestException)?.HttpRequestError
+                    is HttpRequestError.ConnectionError
+                        or HttpRequestError.NameResolutionError
+                        or HttpRequestError.SecureConnectionError;
 
     /// <summary>Whether a result of <see cref="Describe"/> blames the certificate of either side.</summary>
     public static bool IsAboutCertificate(string? description) => description?.Contains("certificate") == true;
 
-    /// <remarks>Only the messages say why a handshake failed. The names of the chain's errors in them are never translated.</remarks>
-    private static string? TlsErrorOf(Exception? error) => error switch
-    {
-        not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
-        { InnerException: AuthenticationException { Message: var why } } when why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
-            $"sent a certificate that is not trusted here, because {FaultIn(why)} ({why.TrimEnd('.')})",
-        _ when error.GetBaseException().Message is var why && why.Contains("alert", StringComparison.OrdinalIgnoreCase) =>
-            $"refused the TLS handshake, perhaps because of the client certificate ({why.TrimEnd('.')})",
-        _ => "does not speak TLS; try http:// instead of https://",
-    };
+    /// <remarks>
+    /// Only the messages say why a handshake failed. The names of the chain's errors in them are never translated.
+    /// </remarks>
+    private static string? TlsErrorOf(Exception? error) =>
+        error switch
+        {
+            not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
+            { InnerException: AuthenticationException { Message: var why } }
+                when why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
+                $"sent a certificate that is not trusted here, because {FaultIn(why)} ({why.TrimEnd('.')})",
+            _ when error.GetBaseException().Message is var why
+                    && why.Contains("alert", StringComparison.OrdinalIgnoreCase) =>
+                $"refused the TLS handshake, perhaps because of the client certificate ({why.TrimEnd('.')})",
+            _ => "does not speak TLS; try http:// instead of https://",
+        };
 
-    private static string FaultIn(string message) => message.Contains("NameMismatch") ? "it is for another host name"
+    private static string FaultIn(string message) =>
+        message.Contains("NameMismatch") ? "it is for another host name"
         : message.Contains("NotTimeValid") ? "it has expired or is not valid yet"
         : message.Contains("PartialChain") || message.Contains("UntrustedRoot") ? "its CA is unknown"
         : "it is invalid";

@@ -7,22 +7,34 @@ namespace RaftStore.Client;
 /// <summary>One HTTP handler, and the number of watches and lock waits that use it.</summary>
 internal sealed class ConnectionPool : IDisposable
 {
-    /// <summary>The limit of long-running requests per pool. A node accepts at most 448 long-running requests per connection. This constant must stay below the
-    /// node's limit, because the HTTP handler opens no second connection when that limit is reached.</summary>
+    /// <summary>
+    /// The limit of long-running requests per pool. A node accepts at most 448 long-running requests per connection.
+    /// This constant must stay below the node's limit, because the HTTP handler opens no second connection when that
+    /// limit is reached.
+    /// </summary>
     private const int MaxLongRunning = 256;
 
-    /// <summary>A TLS handshake needs CPU time on both sides, so it is slow when they are busy. Starting it again would only make them busier.</summary>
+    /// <summary>
+    /// A TLS handshake needs CPU time on both sides, so it is slow when they are busy. Starting it again would only
+    /// make them busier.
+    /// </summary>
     private static readonly TimeSpan MinHandshakeTimeout = TimeSpan.FromSeconds(10);
 
     private int _longRunning;
 
     public ConnectionPool(ClientContext context) =>
-        Http = new HttpMessageInvoker(TlsReloadingHandler.Create(context.Options.Tls, context.Log, tls => CreateHandler(context.Options, tls)));
+        Http = new HttpMessageInvoker(
+            TlsReloadingHandler.Create(context.Options.Tls, context.Log, tls => CreateHandler(context.Options, tls))
+        );
 
     public HttpMessageInvoker Http { get; }
 
-    /// <summary>How long a new connection may take, including TLS. A call does not wait that long: it tries another node meanwhile.</summary>
-    public static TimeSpan HandshakeTimeoutOf(RaftStoreClientOptions options) => ClientContext.Max(options.ConnectTimeout, MinHandshakeTimeout);
+    /// <summary>
+    /// How long a new connection may take, including TLS. A call does not wait that long: it tries another node
+    /// meanwhile.
+    /// </summary>
+    public static TimeSpan HandshakeTimeoutOf(RaftStoreClientOptions options) =>
+        ClientContext.Max(options.ConnectTimeout, MinHandshakeTimeout);
 
     /// <summary>Reserves a slot for a long-running request; returns false if the pool is full.</summary>
     public bool TryEnter()
@@ -44,26 +56,35 @@ internal sealed class ConnectionPool : IDisposable
     {
         SocketsHttpHandler handler = DirectHandler.Create(tls);
         AcceptedTlsStream.Attach(handler);
-        handler.ConnectCallback = (context, cancellationToken) => ConnectAsync(context.DnsEndPoint, options.ConnectTimeout, cancellationToken);
+        handler.ConnectCallback = (context, cancellationToken) =>
+            ConnectAsync(context.DnsEndPoint, options.ConnectTimeout, cancellationToken);
         handler.ConnectTimeout = HandshakeTimeoutOf(options);
         handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60);
 
         // A proxy may allow fewer streams per connection than a node does.
         handler.EnableMultipleHttp2Connections = true;
 
-        // Behind a load balancer, HTTP/2 pings are the only way to detect that a shared connection leads to a frozen node.
+        // Behind a load balancer, HTTP/2 pings are the only way to detect that a shared connection leads to a frozen
+        // node.
         handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
         handler.KeepAlivePingDelay = TimeSpan.FromSeconds(1);
         handler.KeepAlivePingTimeout = ClientContext.Max(options.AttemptTimeout, TimeSpan.FromSeconds(2));
 
-        // Disable the HTTP handler's own tracing, because its spans would contain key names and would include every probe. HttpTransport adds the trace
-        // headers to each request.
+        // Disable the HTTP handler's own tracing, because its spans would contain key names and would include every
+        // probe. HttpTransport adds the trace headers to each request.
         handler.ActivityHeadersPropagator = null;
         return options.ConfigureHandler?.Invoke(handler) ?? handler;
     }
 
-    /// <summary>Opens the TCP connection with its own, short timeout. After lost packets, a new attempt succeeds sooner than TCP's retransmission.</summary>
-    private static async ValueTask<Stream> ConnectAsync(DnsEndPoint endpoint, TimeSpan timeout, CancellationToken cancellationToken)
+    /// <summary>
+    /// Opens the TCP connection with its own, short timeout. After lost packets, a new attempt succeeds sooner than
+    /// TCP's retransmission.
+    /// </summary>
+    private static async ValueTask<Stream> ConnectAsync(
+        DnsEndPoint endpoint,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         limit.CancelAfter(timeout);

@@ -7,13 +7,20 @@ using System.Runtime.CompilerServices;
 namespace RaftStore.Client;
 
 /// <summary>Sends one attempt to one endpoint and reports how it ended. Owns the connections.</summary>
-/// <remarks>Thread-safe. A node normally gets at most two HTTP/2 connections. The first carries the short requests. The second carries probes, renewals,
-/// watches and lock waits, so that they never wait behind large values.</remarks>
+/// <remarks>
+/// Thread-safe. A node normally gets at most two HTTP/2 connections. The first carries the short requests. The second
+/// carries probes, renewals, watches and lock waits, so that they never wait behind large values.
+/// </remarks>
 internal sealed class HttpTransport : IDisposable
 {
-    private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
+    private static readonly UriCreationOptions AsWritten = new()
+    {
+        DangerousDisablePathAndQueryCanonicalization = true,
+    };
 
-    private static readonly Task<NegotiatedVersion> Http1 = Task.FromResult(new NegotiatedVersion(HttpVersion.Version11, Error: null));
+    private static readonly Task<NegotiatedVersion> Http1 = Task.FromResult(
+        new NegotiatedVersion(HttpVersion.Version11, Error: null)
+    );
 
     private readonly ClientContext _context;
     private readonly ConcurrentDictionary<string, HttpVersionNegotiator> _negotiators = [];
@@ -45,8 +52,10 @@ internal sealed class HttpTransport : IDisposable
         _closing.Dispose();
     }
 
-    /// <summary>Sends the request once. If the response is a stream, the attempt stays active after this method returns. Errors are returned, not
-    /// thrown.</summary>
+    /// <summary>
+    /// Sends the request once. If the response is a stream, the attempt stays active after this method returns. Errors
+    /// are returned, not thrown.
+    /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<AttemptResult> SendAsync(NodeEndpoint node, CallAttempt attempt)
     {
@@ -61,14 +70,19 @@ internal sealed class HttpTransport : IDisposable
         {
             HttpMessageInvoker http = PoolOf(attempt).Http;
             negotiation = negotiator?.GetAsync(http) ?? Http1;
-            NegotiatedVersion negotiated = await (negotiation.IsCompleted ? negotiation : negotiation.OnPool().WaitAsync(attempt.Token)).ConfigureAwait(false);
+            NegotiatedVersion negotiated = await (
+                negotiation.IsCompleted ? negotiation : negotiation.OnPool().WaitAsync(attempt.Token)
+            ).ConfigureAwait(false);
             if (negotiated.Error is { } unreachable)
             {
                 return new AttemptResult(unreachable, mayHaveBeenSent: false, timedOut: false);
             }
 
             version = negotiated.Version;
-            content = !request.Body.IsEmpty || (request.IsWrite && version == HttpVersion.Version11) ? new SendTrackingContent(attempt) : null;
+            content =
+                !request.Body.IsEmpty || (request.IsWrite && version == HttpVersion.Version11)
+                    ? new SendTrackingContent(attempt)
+                    : null;
             if (content is null)
             {
                 attempt.BeginSending();
@@ -76,20 +90,28 @@ internal sealed class HttpTransport : IDisposable
 
             message = await http.SendAsync(Create(node, call, version, content), attempt.Token).ConfigureAwait(false);
 
-            // The node has begun to respond, so reading the body is limited by the call's timeout, not by the attempt's.
+            // The node has begun to respond, so reading the body is limited by the call's timeout, not by the
+            // attempt's.
             attempt.Limit = call.Deadline;
             Stream body = await message.Content.ReadAsStreamAsync(attempt.Token).ConfigureAwait(false);
             if (request.Stream != StreamKind.None && message.StatusCode == HttpStatusCode.OK)
             {
                 (attempt.IsStreaming, attempt.Limit) = (true, TimeSpan.MaxValue);
-                return new AttemptResult(new ApiResponse(call, node, message, []) { Stream = new ResponseStream(_context, attempt, message, body) });
+                return new AttemptResult(
+                    new ApiResponse(call, node, message, [])
+                    {
+                        Stream = new ResponseStream(_context, attempt, message, body),
+                    }
+                );
             }
 
             int limit = Math.Min(request.MaxResponseBytes, _context.Options.MaxResponseBytes);
             byte[] bytes = LengthOf(message) is { } length
                 ? await ReadExactlyAsync(body, CheckLength(length, limit), attempt.Token).ConfigureAwait(false)
                 : await ReadToEndAsync(body, limit, attempt.Token).ConfigureAwait(false);
-            return new AttemptResult(new ApiResponse(call, node, message, bytes) { Elapsed = _context.Now - attempt.StartedAt });
+            return new AttemptResult(
+                new ApiResponse(call, node, message, bytes) { Elapsed = _context.Now - attempt.StartedAt }
+            );
         }
         catch (Exception e)
         {
@@ -99,8 +121,15 @@ internal sealed class HttpTransport : IDisposable
             }
 
             // A user's handler may throw anything, so a write does not take a cancellation for a connect timeout.
-            bool mayHaveBeenSent = message is not null
-                || (version is not null && (content?.Began ?? !AttemptResult.NeverConnected(e, request.IsWrite || attempt.IsCancellationRequested)));
+            bool mayHaveBeenSent =
+                message is not null
+                || (
+                    version is not null
+                    && (
+                        content?.Began
+                        ?? !AttemptResult.NeverConnected(e, request.IsWrite || attempt.IsCancellationRequested)
+                    )
+                );
             return new AttemptResult(e, mayHaveBeenSent, attempt.IsCancellationRequested);
         }
         finally
@@ -115,11 +144,18 @@ internal sealed class HttpTransport : IDisposable
 
     private static long? LengthOf(HttpResponseMessage message) =>
         message.Content.Headers.NonValidated.TryGetValues("Content-Length", out HeaderStringValues text)
-        && Digits.TryParse(text.ToString(), out long length) ? length : null;
+        && Digits.TryParse(text.ToString(), out long length)
+            ? length
+            : null;
 
-    private static long CheckLength(long length, int limit) => length <= limit ? length : throw new InvalidDataException("sent more than MaxResponseBytes");
+    private static long CheckLength(long length, int limit) =>
+        length <= limit ? length : throw new InvalidDataException("sent more than MaxResponseBytes");
 
-    private static async ValueTask<byte[]> ReadExactlyAsync(Stream body, long length, CancellationToken cancellationToken)
+    private static async ValueTask<byte[]> ReadExactlyAsync(
+        Stream body,
+        long length,
+        CancellationToken cancellationToken
+    )
     {
         byte[] bytes = new byte[length];
         await body.ReadExactlyAsync(bytes, cancellationToken).ConfigureAwait(false);
@@ -130,7 +166,11 @@ internal sealed class HttpTransport : IDisposable
     {
         byte[] bytes = new byte[256];
         int length = 0;
-        for (int count; (count = await body.ReadAsync(bytes.AsMemory(length), cancellationToken).ConfigureAwait(false)) > 0;)
+        for (
+            int count;
+            (count = await body.ReadAsync(bytes.AsMemory(length), cancellationToken).ConfigureAwait(false)) > 0;
+
+        )
         {
             if (CheckLength(length += count, limit) == bytes.Length)
             {
@@ -141,16 +181,23 @@ internal sealed class HttpTransport : IDisposable
         return bytes[..length];
     }
 
-    private ConnectionPool PoolOf(CallAttempt attempt) => attempt.Call.Request switch
-    {
-        { IsLongRunning: true } => attempt.Pool = EnterPool(),
-        { Lane: CallLane.Heartbeats or CallLane.Watches } => _control,
-        _ => _short,
-    };
+    private ConnectionPool PoolOf(CallAttempt attempt) =>
+        attempt.Call.Request switch
+        {
+            { IsLongRunning: true } => attempt.Pool = EnterPool(),
+            { Lane: CallLane.Heartbeats or CallLane.Watches } => _control,
+            _ => _short,
+        };
 
     /// <returns>Null if HTTP/2 is turned off.</returns>
-    private HttpVersionNegotiator? NegotiatorOf(NodeEndpoint node) => !_context.Options.UseHttp2 ? null
-        : _negotiators.GetOrAdd(node.Origin, static (origin, self) => new HttpVersionNegotiator(self._context, origin, self._closed), this);
+    private HttpVersionNegotiator? NegotiatorOf(NodeEndpoint node) =>
+        !_context.Options.UseHttp2
+            ? null
+            : _negotiators.GetOrAdd(
+                node.Origin,
+                static (origin, self) => new HttpVersionNegotiator(self._context, origin, self._closed),
+                this
+            );
 
     private ConnectionPool EnterPool()
     {
@@ -182,7 +229,11 @@ internal sealed class HttpTransport : IDisposable
         Add(headers, "Accept", request.Accept);
         Add(headers, "Prefer", request.Prefer);
         Add(headers, "Idempotency-Key", call.IdempotencyKey);
-        Add(headers, "RaftStore-Session-Ack", call.SessionWrite is { Ack: > 0 and var ack } ? ack.ToString(CultureInfo.InvariantCulture) : null);
+        Add(
+            headers,
+            "RaftStore-Session-Ack",
+            call.SessionWrite is { Ack: > 0 and var ack } ? ack.ToString(CultureInfo.InvariantCulture) : null
+        );
         Add(headers, "RaftStore-Fence", request.Fence?.ToString());
         if (request.Condition is { } condition)
         {
@@ -198,20 +249,34 @@ internal sealed class HttpTransport : IDisposable
         {
             // The server uses no baggage, so only the trace context is sent.
             Add(headers, "traceparent", activity.Id);
-            Add(headers, "tracestate", activity.TraceStateString is { } state && !state.AsSpan().ContainsAnyExceptInRange(' ', '~') ? state : null);
+            Add(
+                headers,
+                "tracestate",
+                activity.TraceStateString is { } state && !state.AsSpan().ContainsAnyExceptInRange(' ', '~')
+                    ? state
+                    : null
+            );
         }
 
         return message;
 
-        static void Add(HttpHeaders headers, string name, string? value) => _ = value is not null && headers.TryAddWithoutValidation(name, value);
+        static void Add(HttpHeaders headers, string name, string? value) =>
+            _ = value is not null && headers.TryAddWithoutValidation(name, value);
     }
 }
 
-/// <summary>The body of one write attempt. This class tracks whether sending has started, because an unsent write is safe to retry.</summary>
-/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/>, both covered by tests. Once the handler has written the headers, it always
-/// serializes the content before it returns. So a failed attempt has sent nothing if <see cref="Began"/> is false, even though a node can act on the headers
-/// alone. And the handler resends a request only if the server has refused it unprocessed (REFUSED_STREAM or GOAWAY, RFC 9113 §8.7). The exception is a
-/// request without content over HTTP/1.1, so there a DELETE is given empty content. Over HTTP/2, a node would take empty content for a body.</remarks>
+/// <summary>
+/// The body of one write attempt. This class tracks whether sending has started, because an unsent write is safe to
+/// retry.
+/// </summary>
+/// <remarks>
+/// This class relies on two behaviors of <see cref="SocketsHttpHandler"/>, both covered by tests. Once the handler has
+/// written the headers, it always serializes the content before it returns. So a failed attempt has sent nothing if
+/// <see cref="Began"/> is false, even though a node can act on the headers alone. And the handler resends a request
+/// only if the server has refused it unprocessed (REFUSED_STREAM or GOAWAY, RFC 9113 §8.7). The exception is a request
+/// without content over HTTP/1.1, so there a DELETE is given empty content. Over HTTP/2, a node would take empty
+/// content for a body.
+/// </remarks>
 internal sealed class SendTrackingContent(CallAttempt attempt) : HttpContent
 {
     private volatile bool _began;
@@ -222,7 +287,11 @@ internal sealed class SendTrackingContent(CallAttempt attempt) : HttpContent
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
         SerializeToStreamAsync(stream, context, CancellationToken.None);
 
-    protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context, CancellationToken cancellationToken)
+    protected override Task SerializeToStreamAsync(
+        Stream stream,
+        TransportContext? context,
+        CancellationToken cancellationToken
+    )
     {
         _began = true;
         attempt.BeginSending();

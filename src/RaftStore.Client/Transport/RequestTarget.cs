@@ -15,13 +15,15 @@ internal sealed class RequestTarget(string path)
     public static RequestTarget Of(string path, KeyRange range) => new RequestTarget(path).AddKeys(range);
 
     /// <summary>The request target for a watch.</summary>
-    public static RequestTarget OfWatch(KeyRange range, WatchOptions options) => new RequestTarget("/v1/watch")
-        .AddFlag("prev", options.WithPrevious)
-        .AddFlag("keys_only", options.KeysOnly)
-        .AddFilter(options.Only)
-        .AddKeys(range);
+    public static RequestTarget OfWatch(KeyRange range, WatchOptions options) =>
+        new RequestTarget("/v1/watch")
+            .AddFlag("prev", options.WithPrevious)
+            .AddFlag("keys_only", options.KeysOnly)
+            .AddFilter(options.Only)
+            .AddKeys(range);
 
-    private RequestTarget AddKeys(KeyRange range) => range.IsOneKey ? AddBytes("key", range.Start.Span) : AddRange(range);
+    private RequestTarget AddKeys(KeyRange range) =>
+        range.IsOneKey ? AddBytes("key", range.Start.Span) : AddRange(range);
 
     private RequestTarget AddRange(KeyRange range)
     {
@@ -38,7 +40,8 @@ internal sealed class RequestTarget(string path)
         return this;
     }
 
-    private RequestTarget AddFilter(KeyChangeKind? only) => only is { } kind ? Add("filter", kind == KeyChangeKind.Put ? "put" : "delete") : this;
+    private RequestTarget AddFilter(KeyChangeKind? only) =>
+        only is { } kind ? Add("filter", kind == KeyChangeKind.Put ? "put" : "delete") : this;
 
     /// <summary>Adds a parameter whose value needs no encoding.</summary>
     public RequestTarget Add(string name, string value)
@@ -48,7 +51,8 @@ internal sealed class RequestTarget(string path)
     }
 
     /// <summary>Adds a number, unless it is null.</summary>
-    public RequestTarget Add(string name, long? value) => value is { } number ? Add(name, number.ToString(CultureInfo.InvariantCulture)) : this;
+    public RequestTarget Add(string name, long? value) =>
+        value is { } number ? Add(name, number.ToString(CultureInfo.InvariantCulture)) : this;
 
     /// <summary>Adds a moment, unless it is null.</summary>
     public RequestTarget Add(string name, Moment? moment) => moment is null ? this : Add(name, moment.ToString());
@@ -56,8 +60,10 @@ internal sealed class RequestTarget(string path)
     /// <summary>Adds <c>name=true</c> if <paramref name="isWanted"/>.</summary>
     public RequestTarget AddFlag(string name, bool isWanted) => isWanted ? Add(name, "true") : this;
 
-    /// <summary>Adds a query parameter. If a proxy could alter the value, the value is encoded as base64url and <c>64</c> is appended to the parameter's
-    /// name.</summary>
+    /// <summary>
+    /// Adds a query parameter. If a proxy could alter the value, the value is encoded as base64url and <c>64</c> is
+    /// appended to the parameter's name.
+    /// </summary>
     public RequestTarget AddBytes(string name, ReadOnlySpan<byte> bytes)
     {
         (string suffix, string value) = KeyEncoding.QueryValue(bytes);

@@ -1,15 +1,25 @@
 namespace RaftStore.Client;
 
-/// <summary>The body of a streamed response. A read fails if the node sends nothing for <see cref="IdleTimeout"/>, or if the request is cancelled. The time
-/// between reads does not count, so the caller may be slow.</summary>
-internal sealed class ResponseStream(ClientContext context, CallAttempt attempt, HttpResponseMessage message, Stream body) : SequentialStream(FileAccess.Read)
+/// <summary>
+/// The body of a streamed response. A read fails if the node sends nothing for <see cref="IdleTimeout"/>, or if the
+/// request is cancelled. The time between reads does not count, so the caller may be slow.
+/// </summary>
+internal sealed class ResponseStream(
+    ClientContext context,
+    CallAttempt attempt,
+    HttpResponseMessage message,
+    Stream body
+) : SequentialStream(FileAccess.Read)
 {
     public TimeSpan IdleTimeout { get; set; } = context.Options.Timeout;
 
     /// <summary>Whether the client ended the stream.</summary>
     public bool IsCancelled => attempt.IsCancellationRequested;
 
-    /// <summary>Reads from the body. <paramref name="cancellationToken"/> is ignored, because the caller's token already cancels the whole attempt.</summary>
+    /// <summary>
+    /// Reads from the body. <paramref name="cancellationToken"/> is ignored, because the caller's token already cancels
+    /// the whole attempt.
+    /// </summary>
     /// <exception cref="IOException">The stream is broken or cancelled.</exception>
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

@@ -3,9 +3,14 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Client;
 
-/// <summary>Replaces an HTTP handler when its PEM files change, because a handler keeps the TLS options of its first request. Running requests finish on the
-/// old connections.</summary>
-/// <remarks>Thread-safe. New connections are needed even if the old ones still work: a node takes the user's name from the connection's certificate.</remarks>
+/// <summary>
+/// Replaces an HTTP handler when its PEM files change, because a handler keeps the TLS options of its first request.
+/// Running requests finish on the old connections.
+/// </summary>
+/// <remarks>
+/// Thread-safe. New connections are needed even if the old ones still work: a node takes the user's name from the
+/// connection's certificate.
+/// </remarks>
 internal sealed class TlsReloadingHandler : HttpMessageHandler
 {
     private readonly object _gate = new();
@@ -15,7 +20,11 @@ internal sealed class TlsReloadingHandler : HttpMessageHandler
     private volatile Generation _current;
     private bool _isDisposed;
 
-    private TlsReloadingHandler(PemFiles files, ILogger log, Func<SslClientAuthenticationOptions?, HttpMessageHandler> create)
+    private TlsReloadingHandler(
+        PemFiles files,
+        ILogger log,
+        Func<SslClientAuthenticationOptions?, HttpMessageHandler> create
+    )
     {
         (_files, _log, _create) = (files, log, create);
         _current = Begin(files.Current(log));
@@ -24,10 +33,15 @@ internal sealed class TlsReloadingHandler : HttpMessageHandler
     /// <param name="tls">The TLS options. Only those from <see cref="PemFiles"/> are ever replaced.</param>
     /// <param name="create">Creates a handler with the given TLS options.</param>
     public static HttpMessageHandler Create(
-        SslClientAuthenticationOptions? tls, ILogger log, Func<SslClientAuthenticationOptions?, HttpMessageHandler> create) =>
-        PemFiles.Of(tls) is { } files ? new TlsReloadingHandler(files, log, create) : create(tls);
+        SslClientAuthenticationOptions? tls,
+        ILogger log,
+        Func<SslClientAuthenticationOptions?, HttpMessageHandler> create
+    ) => PemFiles.Of(tls) is { } files ? new TlsReloadingHandler(files, log, create) : create(tls);
 
-    protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    protected override Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         if (_files.Current(_log) != _current.Tls)
         {

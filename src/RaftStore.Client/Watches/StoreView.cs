@@ -6,24 +6,37 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>The keys of a range at one revision, in byte order. Keys include their prefix. Immutable and thread-safe. Consecutive views share their unchanged
-/// entries, so a change costs O(log n).</summary>
-[SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "It is a view of the store first, and a dictionary second.")]
+/// <summary>
+/// The keys of a range at one revision, in byte order. Keys include their prefix. Immutable and thread-safe.
+/// Consecutive views share their unchanged entries, so a change costs O(log n).
+/// </summary>
+[SuppressMessage(
+    "Naming",
+    "CA1710:Identifiers should have correct suffix",
+    Justification = "It is a view of the store first, and a dictionary second."
+)]
 public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
 {
-    /// <summary>The pause before a failed listing or watch is repeated. The pause is short, because the client has already retried the failed call until its
-    /// timeout.</summary>
+    /// <summary>
+    /// The pause before a failed listing or watch is repeated. The pause is short, because the client has already
+    /// retried the failed call until its timeout.
+    /// </summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly ImmutableSortedDictionary<ByteSequence, StoreEntry> _entries;
 
-    private StoreView(long revision, ImmutableSortedDictionary<ByteSequence, StoreEntry> entries, IReadOnlyList<KeyChange> changes) =>
-        (Revision, _entries, Changes) = (revision, entries, changes);
+    private StoreView(
+        long revision,
+        ImmutableSortedDictionary<ByteSequence, StoreEntry> entries,
+        IReadOnlyList<KeyChange> changes
+    ) => (Revision, _entries, Changes) = (revision, entries, changes);
 
     /// <summary>The revision that the view shows.</summary>
     public long Revision { get; }
 
-    /// <summary>The changes made since the previous view of the range. The first view has a put for every key.</summary>
+    /// <summary>
+    /// The changes made since the previous view of the range. The first view has a put for every key.
+    /// </summary>
     public IReadOnlyList<KeyChange> Changes { get; }
 
     /// <inheritdoc/>
@@ -39,16 +52,19 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
     public StoreEntry this[ByteSequence key] => _entries[key];
 
     /// <summary>A key's value as UTF-8 text; null if the key does not exist.</summary>
-    public string? GetString(ByteSequence key) => TryGetValue(key, out StoreEntry? entry) ? entry.Value.ToString() : null;
+    public string? GetString(ByteSequence key) =>
+        TryGetValue(key, out StoreEntry? entry) ? entry.Value.ToString() : null;
 
     /// <summary>A key with its value read from JSON; null if the key does not exist.</summary>
-    public Entry<T>? Get<T>(ByteSequence key, JsonTypeInfo<T> type) => TryGetValue(key, out StoreEntry? entry) ? entry.As(type) : null;
+    public Entry<T>? Get<T>(ByteSequence key, JsonTypeInfo<T> type) =>
+        TryGetValue(key, out StoreEntry? entry) ? entry.As(type) : null;
 
     /// <inheritdoc/>
     public bool ContainsKey(ByteSequence key) => _entries.ContainsKey(key);
 
     /// <inheritdoc/>
-    public bool TryGetValue(ByteSequence key, [MaybeNullWhen(false)] out StoreEntry value) => _entries.TryGetValue(key, out value);
+    public bool TryGetValue(ByteSequence key, [MaybeNullWhen(false)] out StoreEntry value) =>
+        _entries.TryGetValue(key, out value);
 
     /// <inheritdoc/>
     public IEnumerator<KeyValuePair<ByteSequence, StoreEntry>> GetEnumerator() => _entries.GetEnumerator();
@@ -56,12 +72,17 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     /// <summary>Lists a range and then watches it. Lists the range again whenever the watch cannot continue.</summary>
-    internal static async IAsyncEnumerable<StoreView> FollowAsync(IRaftStoreClient client, KeyRange range, [EnumeratorCancellation] CancellationToken caller)
+    internal static async IAsyncEnumerable<StoreView> FollowAsync(
+        IRaftStoreClient client,
+        KeyRange range,
+        [EnumeratorCancellation] CancellationToken caller
+    )
     {
         StoreView? view = null;
         while (true)
         {
-            IAsyncEnumerator<StoreView> views = ListAndWatchAsync(client, range, view, caller).GetAsyncEnumerator(caller);
+            IAsyncEnumerator<StoreView> views = ListAndWatchAsync(client, range, view, caller)
+                .GetAsyncEnumerator(caller);
             await using (views.ConfigureAwait(false))
             {
                 while (await HasNextAsync(views, hasBegun: view is not null).ConfigureAwait(false))
@@ -87,7 +108,11 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
     }
 
     private static async IAsyncEnumerable<StoreView> ListAndWatchAsync(
-        IRaftStoreClient client, KeyRange range, StoreView? before, [EnumeratorCancellation] CancellationToken caller)
+        IRaftStoreClient client,
+        KeyRange range,
+        StoreView? before,
+        [EnumeratorCancellation] CancellationToken caller
+    )
     {
         StoreView view = Of(await client.ListAsync(range, caller).ConfigureAwait(false), before);
         if (before is null || view.Changes.Count > 0)
@@ -104,12 +129,26 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
 
     private static StoreView Of(ListResult listing, StoreView? before)
     {
-        ImmutableSortedDictionary<ByteSequence, StoreEntry> entries = listing.Entries.ToImmutableSortedDictionary(entry => entry.Key, entry => entry);
-        IEnumerable<KeyChange> puts = listing.Entries
-            .Select(entry => new KeyChange { Kind = KeyChangeKind.Put, Entry = entry, Previous = before?.GetValueOrDefault(entry.Key) })
+        ImmutableSortedDictionary<ByteSequence, StoreEntry> entries = listing.Entries.ToImmutableSortedDictionary(
+            entry => entry.Key,
+            entry => entry
+        );
+        IEnumerable<KeyChange> puts = listing
+            .Entries.Select(entry => new KeyChange
+            {
+                Kind = KeyChangeKind.Put,
+                Entry = entry,
+                Previous = before?.GetValueOrDefault(entry.Key),
+            })
             .Where(change => change.Entry != change.Previous);
-        IEnumerable<KeyChange> deletions = (before?.Values ?? []).Where(old => !entries.ContainsKey(old.Key))
-            .Select(old => new KeyChange { Kind = KeyChangeKind.Delete, Entry = new(old.Key, default) { ModRevision = listing.Revision }, Previous = old });
+        IEnumerable<KeyChange> deletions = (before?.Values ?? [])
+            .Where(old => !entries.ContainsKey(old.Key))
+            .Select(old => new KeyChange
+            {
+                Kind = KeyChangeKind.Delete,
+                Entry = new(old.Key, default) { ModRevision = listing.Revision },
+                Previous = old,
+            });
         return new StoreView(listing.Revision, entries, [.. puts, .. deletions]);
     }
 
@@ -120,7 +159,14 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
         foreach (KeyChange change in update.Changes)
         {
             ByteSequence key = change.Entry.Key;
-            changes.Add(new KeyChange { Kind = change.Kind, Entry = change.Entry, Previous = entries.TryGetValue(key, out StoreEntry? old) ? old : null });
+            changes.Add(
+                new KeyChange
+                {
+                    Kind = change.Kind,
+                    Entry = change.Entry,
+                    Previous = entries.TryGetValue(key, out StoreEntry? old) ? old : null,
+                }
+            );
             entries = change.Kind == KeyChangeKind.Put ? entries.SetItem(key, change.Entry) : entries.Remove(key);
         }
 

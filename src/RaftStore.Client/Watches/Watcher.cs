@@ -7,7 +7,10 @@ namespace RaftStore.Client;
 /// <summary>Reads one watch, and continues on another node if the connection breaks.</summary>
 internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRange range, WatchOptions options)
 {
-    /// <summary>A node sends a progress message every 3 seconds. If nothing arrives for this long, the connection counts as broken.</summary>
+    /// <summary>
+    /// A node sends a progress message every 3 seconds. If nothing arrives for this long, the connection counts as
+    /// broken.
+    /// </summary>
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(5);
 
     private readonly string _target = RequestTarget.OfWatch(range, options).Add("progress", "3s").ToString();
@@ -16,19 +19,26 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     private string? _cluster;
 
     /// <summary>Returns changes until the caller stops.</summary>
-    /// <param name="present">The revision after which the watch begins; null if the options specify a start revision.</param>
-    public async IAsyncEnumerable<WatchUpdate> RunAsync(Task<long>? present, [EnumeratorCancellation] CancellationToken caller)
+    /// <param name="present">
+    /// The revision after which the watch begins; null if the options specify a start revision.
+    /// </param>
+    public async IAsyncEnumerable<WatchUpdate> RunAsync(
+        Task<long>? present,
+        [EnumeratorCancellation] CancellationToken caller
+    )
     {
         long from = options.FromRevision ?? await WaitAsync(present!, caller).ConfigureAwait(false) + 1;
         bool hasBegun = present is not null || options.HasBegun;
-        for (NodeEndpoint? broken = null; ;)
+        for (NodeEndpoint? broken = null; ; )
         {
             ApiResponse head = await OpenAsync(from, hasBegun, broken, caller).ConfigureAwait(false);
             using (ResponseStream body = head.Stream!)
             {
                 body.IdleTimeout = IdleTimeout;
-                IAsyncEnumerator<SseItem<WatchMessage>> events =
-                    SseParser.Create(body, static (_, data) => Parse(data)).EnumerateAsync(CancellationToken.None).GetAsyncEnumerator(CancellationToken.None);
+                IAsyncEnumerator<SseItem<WatchMessage>> events = SseParser
+                    .Create(body, static (_, data) => Parse(data))
+                    .EnumerateAsync(CancellationToken.None)
+                    .GetAsyncEnumerator(CancellationToken.None);
                 await using (events.ConfigureAwait(false))
                 {
                     while (await NextAsync(events, head, caller).ConfigureAwait(false) is { } next)
@@ -36,7 +46,11 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
                         (hasBegun, from) = (true, next.Revision + 1);
                         if (next.Events is { } changes)
                         {
-                            yield return new WatchUpdate { Revision = next.Revision, Changes = [.. changes.Select(ToChange)] };
+                            yield return new WatchUpdate
+                            {
+                                Revision = next.Revision,
+                                Changes = [.. changes.Select(ToChange)],
+                            };
                         }
                     }
                 }
@@ -51,20 +65,34 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         JsonSerializer.Deserialize(data, ApiJson.Default.WatchMessage) ?? throw new JsonException("an event is null");
 
     /// <summary>Parses the type of a change in the API.</summary>
-    public static KeyChangeKind KindOf(string type) => type switch { "put" => KeyChangeKind.Put, "expire" => KeyChangeKind.Expire, _ => KeyChangeKind.Delete };
+    public static KeyChangeKind KindOf(string type) =>
+        type switch
+        {
+            "put" => KeyChangeKind.Put,
+            "expire" => KeyChangeKind.Expire,
+            _ => KeyChangeKind.Delete,
+        };
 
-    private static KeyChange ToChange(WatchEvent change) => new()
-    {
-        Kind = KindOf(change.Type),
-        Entry = StoreEntry.Of(change.Item),
-        Previous = StoreEntry.OrNull(change.Prev),
-    };
+    private static KeyChange ToChange(WatchEvent change) =>
+        new()
+        {
+            Kind = KindOf(change.Type),
+            Entry = StoreEntry.Of(change.Item),
+            Previous = StoreEntry.OrNull(change.Prev),
+        };
 
     private static RaftStoreException Missed(long resume, string cause = "their history was compacted")
     {
-        string detail = string.Create(CultureInfo.InvariantCulture,
-            $"changes are missing, because {cause}. Read the present keys, then watch from revision {resume} or later");
-        return new(RaftStoreErrorCode.Compacted, WriteOutcome.NotApplied, detail) { Status = 410, Type = ErrorTypes.Compacted, Detail = detail };
+        string detail = string.Create(
+            CultureInfo.InvariantCulture,
+            $"changes are missing, because {cause}. Read the present keys, then watch from revision {resume} or later"
+        );
+        return new(RaftStoreErrorCode.Compacted, WriteOutcome.NotApplied, detail)
+        {
+            Status = 410,
+            Type = ErrorTypes.Compacted,
+            Detail = detail,
+        };
     }
 
     private async Task<long> WaitAsync(Task<long> present, CancellationToken caller)
@@ -75,7 +103,11 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     }
 
     /// <returns>Null if the connection broke or ended.</returns>
-    private async ValueTask<WatchMessage?> NextAsync(IAsyncEnumerator<SseItem<WatchMessage>> events, ApiResponse head, CancellationToken caller)
+    private async ValueTask<WatchMessage?> NextAsync(
+        IAsyncEnumerator<SseItem<WatchMessage>> events,
+        ApiResponse head,
+        CancellationToken caller
+    )
     {
         runner.ThrowIfInterrupted(caller);
         try
@@ -93,17 +125,32 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         }
     }
 
-    /// <summary>Whether a watch waits for this error to end. Nodes that lost their data may form an empty cluster until a backup is restored.</summary>
-    private bool Outlasts(RaftStoreException error) => error.IsTransient || (error.Code == RaftStoreErrorCode.WrongCluster && context.Cluster.MayFollow);
+    /// <summary>
+    /// Whether a watch waits for this error to end. Nodes that lost their data may form an empty cluster until a backup
+    /// is restored.
+    /// </summary>
+    private bool Outlasts(RaftStoreException error) =>
+        error.IsTransient || (error.Code == RaftStoreErrorCode.WrongCluster && context.Cluster.MayFollow);
 
-    /// <summary>Opens the stream. If the watch has already begun, retries transient errors for up to <see cref="WatchOptions.MaxOutage"/>.</summary>
+    /// <summary>
+    /// Opens the stream. If the watch has already begun, retries transient errors for up to
+    /// <see cref="WatchOptions.MaxOutage"/>.
+    /// </summary>
     private async Task<ApiResponse> OpenAsync(long from, bool hasBegun, NodeEndpoint? broken, CancellationToken caller)
     {
         string target = string.Create(CultureInfo.InvariantCulture, $"{_target}&from_revision={from}");
-        ApiRequest request = ApiRequest.Read(target, "watch") with { Stream = StreamKind.Watch, Lane = CallLane.Watches, Avoids = broken };
+        ApiRequest request = ApiRequest.Read(target, "watch") with
+        {
+            Stream = StreamKind.Watch,
+            Lane = CallLane.Watches,
+            Avoids = broken,
+        };
         for (TimeSpan since = context.Now; ; await runner.PauseAsync(caller).ConfigureAwait(false))
         {
-            TimeSpan left = ClientContext.Max((options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since), AttemptTimeoutMonitor.StallTime);
+            TimeSpan left = ClientContext.Max(
+                (options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since),
+                AttemptTimeoutMonitor.StallTime
+            );
             try
             {
                 ApiResponse head = await runner.RunAsync(request, left, caller).ConfigureAwait(false);

@@ -1,6 +1,9 @@
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Wakes one sleeping loop early. The loop calls <see cref="Reset"/> before it reads the state that it depends on, so it misses no change.</summary>
+/// <summary>
+/// Wakes one sleeping loop early. The loop calls <see cref="Reset"/> before it reads the state that it depends on, so
+/// it misses no change.
+/// </summary>
 internal sealed class AsyncResetEvent(Supervisor supervisor)
 {
     private volatile TaskCompletionSource _woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -16,7 +19,12 @@ internal sealed class AsyncResetEvent(Supervisor supervisor)
     {
         TaskCompletionSource woken = _woken;
         TimeSpan timeout = TimeSpan.FromMilliseconds(timeoutMs);
-        await using ITimer timer = supervisor.StartTimer(Job.Callback, () => woken.TrySetResult(), timeout, Timeout.InfiniteTimeSpan);
+        await using ITimer timer = supervisor.StartTimer(
+            Job.Callback,
+            () => woken.TrySetResult(),
+            timeout,
+            Timeout.InfiniteTimeSpan
+        );
         await woken.Task;
     }
 }

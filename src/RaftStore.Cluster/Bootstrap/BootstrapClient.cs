@@ -7,20 +7,37 @@ using RaftStore.Storage;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and writes this node's identity to disk. Each initial member
-/// exchanges statuses with all other initial members, periodically and after every change. Once the cluster is formed, this class stops opening connections.
-/// Incoming bootstrap requests still get responses, so that a restarted peer learns that the bootstrap is complete. A peer that has lost its disk is told
-/// not to rejoin.</summary>
-/// <remarks>The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>.</remarks>
+/// <summary>
+/// Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and writes this node's
+/// identity to disk. Each initial member exchanges statuses with all other initial members, periodically and after
+/// every change. Once the cluster is formed, this class stops opening connections. Incoming bootstrap requests still
+/// get responses, so that a restarted peer learns that the bootstrap is complete. A peer that has lost its disk is told
+/// not to rejoin.
+/// </summary>
+/// <remarks>
+/// The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>.
+/// </remarks>
 /// <param name="self">This node; it may have no id yet.</param>
-/// <param name="initialMembers">The initial members. For a cluster that is already formed, pass its members instead.</param>
+/// <param name="initialMembers">
+/// The initial members. For a cluster that is already formed, pass its members instead.
+/// </param>
 /// <param name="identity">The identity on disk.</param>
 /// <param name="writeIdentity">Makes an identity durable.</param>
-/// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
-internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMembers, NodeIdentity? identity, Action<NodeIdentity> writeIdentity,
-    Func<Member, IReadOnlyList<string>> addressesOf, BootstrapEnvironment environment) : IBootstrapHandler, IDisposable
+/// <param name="addressesOf">
+/// Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.
+/// </param>
+internal sealed class BootstrapClient(
+    PeerIdentity self,
+    Configuration initialMembers,
+    NodeIdentity? identity,
+    Action<NodeIdentity> writeIdentity,
+    Func<Member, IReadOnlyList<string>> addressesOf,
+    BootstrapEnvironment environment
+) : IBootstrapHandler, IDisposable
 {
-    /// <summary>How often to exchange statuses with each initial member while no status changes, in milliseconds.</summary>
+    /// <summary>
+    /// How often to exchange statuses with each initial member while no status changes, in milliseconds.
+    /// </summary>
     private const int IntervalMs = 250;
 
     /// <summary>The shortest time between two progress lines in the log, in milliseconds.</summary>
@@ -28,8 +45,11 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
 
     private readonly Lock _gate = new();
 
-    // The first hexadecimal digit of an id is never 0. If the cluster id began with a zero, etcdctl and kvctl would print it differently.
-    private readonly BootstrapProtocol _protocol = new(self.Name, initialMembers, identity, () => environment.NextRandom() | (1UL << 60));
+    // The first hexadecimal digit of an id is never 0. If the cluster id began with a zero, etcdctl and kvctl would
+    // print it differently.
+    private readonly BootstrapProtocol _protocol = new(self.Name, initialMembers, identity, () =>
+        environment.NextRandom() | (1UL << 60)
+    );
     private readonly PeerLimits _limits = environment.Peers.Limits;
     private readonly ILogger _log = environment.Peers.Log;
     private readonly LogThrottle _progress = new(ProgressMs);
@@ -58,7 +78,10 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
         }
     }
 
-    /// <summary>The other initial members. The list is empty until this node has heard from an initial member that has formed the cluster.</summary>
+    /// <summary>
+    /// The other initial members. The list is empty until this node has heard from an initial member that has formed
+    /// the cluster.
+    /// </summary>
     public IReadOnlyList<Member> OthersIfFormed
     {
         get
@@ -70,12 +93,20 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
         }
     }
 
-    /// <summary>The peer address of another initial member, according to the initial cluster; null for an unknown name.</summary>
-    public string? AddressOf(string initialMember) => _protocol.Others.FirstOrDefault(other => other.Name == initialMember)?.PeerAddress;
+    /// <summary>
+    /// The peer address of another initial member, according to the initial cluster; null for an unknown name.
+    /// </summary>
+    public string? AddressOf(string initialMember) =>
+        _protocol.Others.FirstOrDefault(other => other.Name == initialMember)?.PeerAddress;
 
-    /// <summary>Runs the protocol steps that need no peer, and starts connecting to the other initial members.</summary>
-    /// <param name="onCompleted">Called once when the bootstrap ends, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. The
-    /// callback must not block. It is not called if the identity cannot be written to disk, which is fatal.</param>
+    /// <summary>
+    /// Runs the protocol steps that need no peer, and starts connecting to the other initial members.
+    /// </summary>
+    /// <param name="onCompleted">
+    /// Called once when the bootstrap ends, with <see cref="BootstrapAction.Formed"/> or
+    /// <see cref="BootstrapAction.Stop"/>. The callback must not block. It is not called if the identity cannot be
+    /// written to disk, which is fatal.
+    /// </param>
     public void Start(Action<BootstrapStep> onCompleted)
     {
         lock (_gate)
@@ -97,7 +128,12 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
         BootstrapStatus status = BootstrapCodec.DecodeFrom(sender, message);
         lock (_gate)
         {
-            if (_isOver && !status.IsFormed && status.Cluster == ClusterId.None && _unknownSenders.TryPass(environment.NowMs, out _))
+            if (
+                _isOver
+                && !status.IsFormed
+                && status.Cluster == ClusterId.None
+                && _unknownSenders.TryPass(environment.NowMs, out _)
+            )
             {
                 BootstrapLog.EmptyInitialMember(_log, status.From);
             }
@@ -142,8 +178,10 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
         NoteProgress();
     }
 
-    /// <summary>Runs the protocol's steps until the protocol must wait or ends. The caller must hold <see cref="_gate"/>, because no message may be sent while
-    /// an identity is being written to disk.</summary>
+    /// <summary>
+    /// Runs the protocol's steps until the protocol must wait or ends. The caller must hold <see cref="_gate"/>,
+    /// because no message may be sent while an identity is being written to disk.
+    /// </summary>
     private void Drive()
     {
         if (_isOver || _isStopped)
@@ -205,7 +243,8 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
                 await ExchangeUntilCompletedAsync(other, addresses[attempt % addresses.Count], delay, changed);
                 return;
             }
-            catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+            catch (Exception e)
+                when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
             {
                 error = e.Message;
             }
@@ -228,7 +267,11 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
 
     private async Task ExchangeUntilCompletedAsync(Member other, string address, Backoff delay, AsyncResetEvent changed)
     {
-        using IBootstrapConnection connection = await environment.Network.ConnectAsync(other, address, _limits.ConnectTimeoutMs);
+        using IBootstrapConnection connection = await environment.Network.ConnectAsync(
+            other,
+            address,
+            _limits.ConnectTimeoutMs
+        );
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isStopped, this);
@@ -238,7 +281,11 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
         try
         {
             HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(self, other.Name);
-            byte[]? response = await connection.AskAsync(ProtobufMessages.Encode(request), HandshakeFrames.MaxRequestBytes, _limits.HandshakeTimeoutMs);
+            byte[]? response = await connection.AskAsync(
+                ProtobufMessages.Encode(request),
+                HandshakeFrames.MaxRequestBytes,
+                _limits.HandshakeTimeoutMs
+            );
             HandshakeRules.CheckResponse(HandshakeFrames.ParseResponse(response), request);
             delay.Reset();
             while (!await ExchangeOnceAsync(connection, other, changed))
@@ -256,8 +303,10 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
     }
 
     /// <summary>Sends this node's status, and receives the peer's status.</summary>
-    /// <returns>True if no further status exchange with this peer is needed. The final status message tells the peer that this node has formed its cluster or
-    /// is stopping.</returns>
+    /// <returns>
+    /// True if no further status exchange with this peer is needed. The final status message tells the peer that this
+    /// node has formed its cluster or is stopping.
+    /// </returns>
     private async Task<bool> ExchangeOnceAsync(IBootstrapConnection connection, Member other, AsyncResetEvent changed)
     {
         byte[] message;

@@ -9,10 +9,19 @@ internal static partial class BootstrapLog
     public static partial void Waiting(ILogger log, string name, string detail);
 
     [LoggerMessage(2101, LogLevel.Information, "{Name} (id {Id}) recorded on disk: cluster {Cluster} is {State}")]
-    public static partial void IdentityWritten(ILogger log, ClusterId cluster, string name, NodeId id, BootstrapPhase state);
+    public static partial void IdentityWritten(
+        ILogger log,
+        ClusterId cluster,
+        string name,
+        NodeId id,
+        BootstrapPhase state
+    );
 
-    [LoggerMessage(2102, LogLevel.Warning,
-        "{Name} wants to form a cluster, but this one is already formed. If it was a member, it has lost its data and will be refused")]
+    [LoggerMessage(
+        2102,
+        LogLevel.Warning,
+        "{Name} wants to form a cluster, but this one is already formed. If it was a member, it has lost its data and will be refused"
+    )]
     public static partial void EmptyInitialMember(ILogger log, string name);
 
     [LoggerMessage(2309, LogLevel.Information, "Joining: {Detail}")]
@@ -24,7 +33,10 @@ internal static partial class BootstrapLog
     [LoggerMessage(2362, LogLevel.Warning, "The cluster has added this node, with a warning. {Warning}")]
     public static partial void JoinWarning(ILogger log, string warning);
 
-    [LoggerMessage(2393, LogLevel.Warning,
-        "{Name} of another cluster, {Cluster}, is at {Address}, where this node expects a peer. See 'Another cluster' in docs/health.md")]
+    [LoggerMessage(
+        2393,
+        LogLevel.Warning,
+        "{Name} of another cluster, {Cluster}, is at {Address}, where this node expects a peer. See 'Another cluster' in docs/health.md"
+    )]
     public static partial void ForeignNode(ILogger log, string name, ClusterId cluster, string address);
 }

@@ -7,12 +7,17 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Gets this node into a cluster: bootstraps a new cluster from a list of nodes, joins a running cluster, or uses DNS to choose between the two.
-/// Once this node is in a cluster, the bootstrapper still responds to initial members, and finds members whose addresses have changed.</summary>
+/// <summary>
+/// Gets this node into a cluster: bootstraps a new cluster from a list of nodes, joins a running cluster, or uses DNS
+/// to choose between the two. Once this node is in a cluster, the bootstrapper still responds to initial members, and
+/// finds members whose addresses have changed.
+/// </summary>
 internal sealed class Bootstrapper : IDisposable
 {
-    /// <summary>The probe interval and timeout, in milliseconds. An initial member with an empty disk probes the other members, in case they have already
-    /// formed a cluster and added it.</summary>
+    /// <summary>
+    /// The probe interval and timeout, in milliseconds. An initial member with an empty disk probes the other members,
+    /// in case they have already formed a cluster and added it.
+    /// </summary>
     private const int ProbeIntervalMs = 1000;
 
     private readonly ServerSettings _settings;
@@ -24,7 +29,9 @@ internal sealed class Bootstrapper : IDisposable
     private readonly Action<NodeIdentity> _run;
     private readonly BootstrapState _state;
 
-    /// <summary>The lock that serializes the bootstrap steps and the shutdown, so that no step starts after the shutdown.</summary>
+    /// <summary>
+    /// The lock that serializes the bootstrap steps and the shutdown, so that no step starts after the shutdown.
+    /// </summary>
     private readonly Lock _gate = new();
     private readonly DiscoveryClient? _discovery;
     private BootstrapClient? _bootstrap;
@@ -37,15 +44,30 @@ internal sealed class Bootstrapper : IDisposable
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
     /// <param name="initialMembers">The members in <c>--cluster</c>; without that flag, only this node.</param>
-    /// <param name="run">Runs the node. Called once the node belongs to a cluster and its identity is on disk. The callback may block.</param>
-    public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers,
-        BootstrapEnvironment environment, ILogger log, Action<NodeIdentity> run)
+    /// <param name="run">
+    /// Runs the node. Called once the node belongs to a cluster and its identity is on disk. The callback may block.
+    /// </param>
+    public Bootstrapper(
+        ServerSettings settings,
+        DataDirectory directory,
+        NodeIdentity? identity,
+        Configuration initialMembers,
+        BootstrapEnvironment environment,
+        ILogger log,
+        Action<NodeIdentity> run
+    )
     {
         PeerNetwork network = environment.Peers;
         _settings = settings;
         _directory = directory;
         _identity = identity;
-        _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
+        _self = new PeerIdentity(
+            ClusterId.None,
+            NodeId.None,
+            settings.Name,
+            settings.Advertise,
+            settings.PeerAdvertise
+        );
         _environment = environment;
         _log = log;
         _run = run;
@@ -53,8 +75,16 @@ internal sealed class Bootstrapper : IDisposable
         PeerDiscovery? discovery = null;
         if (settings.Discover is { } target)
         {
-            discovery = new PeerDiscovery(settings.Name, settings.PeerAdvertise, network.Incarnation, settings.BootstrapExpect);
-            _discovery = new DiscoveryClient(target, _self, discovery, environment) { Unserved = UnboundAddressFilter.Of(settings.PeerListen) };
+            discovery = new PeerDiscovery(
+                settings.Name,
+                settings.PeerAdvertise,
+                network.Incarnation,
+                settings.BootstrapExpect
+            );
+            _discovery = new DiscoveryClient(target, _self, discovery, environment)
+            {
+                Unserved = UnboundAddressFilter.Of(settings.PeerListen),
+            };
         }
 
         PeerInfo self = new()
@@ -79,12 +109,16 @@ internal sealed class Bootstrapper : IDisposable
     public PeerAcceptor Acceptor { get; }
 
     /// <summary>What this node is waiting for, in one sentence; empty if nothing.</summary>
-    public string Detail => Volatile.Read(ref _join)?.Detail
+    public string Detail =>
+        Volatile.Read(ref _join)?.Detail
         ?? (Volatile.Read(ref _bootstrap)?.Detail is { Length: > 0 } detail ? detail : _discovery?.Detail ?? "");
 
     private bool IsFormed => _identity is { State: BootstrapPhase.Formed };
 
-    /// <summary>Starts looking for a cluster if this node has none. Open the peer port first, because a cluster probes a node before adding it.</summary>
+    /// <summary>
+    /// Starts looking for a cluster if this node has none. Open the peer port first, because a cluster probes a node
+    /// before adding it.
+    /// </summary>
     /// <exception cref="DataDirectoryException">The data directory contradicts the settings.</exception>
     public void Begin()
     {
@@ -124,7 +158,8 @@ internal sealed class Bootstrapper : IDisposable
         _discovery?.Settle();
         lock (_gate)
         {
-            // A node that has just joined must respond to initial members too. If all members have joined, an empty node would otherwise never hear of them.
+            // A node that has just joined must respond to initial members too. If all members have joined, an empty
+            // node would otherwise never hear of them.
             if (_bootstrap is null && !_isStopped && _directory.Identity is { } joined)
             {
                 Form(BootstrapState.ListOf(joined), joined);
@@ -132,16 +167,19 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>The addresses to try for a member that may have moved: first from the configuration, then from <c>--cluster</c>, then from DNS. Called when the
-    /// member is not connected, so this method also requests a new discovery round. A read replica reports its new address when it connects.</summary>
+    /// <summary>
+    /// The addresses to try for a member that may have moved: first from the configuration, then from <c>--cluster</c>,
+    /// then from DNS. Called when the member is not connected, so this method also requests a new discovery round. A
+    /// read replica reports its new address when it connects.
+    /// </summary>
     public IReadOnlyList<string> AddressesToTry(Member member)
     {
         DiscoveryClient? discovery = member.IsReadReplica ? null : _discovery;
         discovery?.Want();
         return
         [
-            .. _settings.InitialMembers
-                .Where(initialMember => initialMember.Name == member.Name)
+            .. _settings
+                .InitialMembers.Where(initialMember => initialMember.Name == member.Name)
                 .Select(initialMember => initialMember.PeerAddress)
                 .Prepend(member.PeerAddress)
                 .Concat(discovery?.Book.Find(member.Name) ?? [])
@@ -161,18 +199,28 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    private PeerInfo RespondToProbe(string asker, string address) => _state.RespondToProbe(asker, address, _environment.NowMs) with
-    {
-        ExpectsSender = Volatile.Read(ref _members) is { } members && Expects(members(), asker, address),
-    };
+    private PeerInfo RespondToProbe(string asker, string address) =>
+        _state.RespondToProbe(asker, address, _environment.NowMs) with
+        {
+            ExpectsSender = Volatile.Read(ref _members) is { } members && Expects(members(), asker, address),
+        };
 
-    /// <summary>A cluster expects the learners that an operator has added. A cluster that began with this node alone, as a restored one does, also expects the
-    /// other nodes of the original <c>--cluster</c>. It cannot know their names, so it expects every node whose name and address are free.</summary>
-    private bool Expects(Configuration members, string name, string address) => members.Learners.Any(learner => learner.Name == name || learner.Name == address)
-        || (_identity is { InitialMembers.Members.Length: 1 } && !members.Members.Any(member => member.Name == name || member.PeerAddress == address));
+    /// <summary>
+    /// A cluster expects the learners that an operator has added. A cluster that began with this node alone, as a
+    /// restored one does, also expects the other nodes of the original <c>--cluster</c>. It cannot know their names, so
+    /// it expects every node whose name and address are free.
+    /// </summary>
+    private bool Expects(Configuration members, string name, string address) =>
+        members.Learners.Any(learner => learner.Name == name || learner.Name == address)
+        || (
+            _identity is { InitialMembers.Members.Length: 1 }
+            && !members.Members.Any(member => member.Name == name || member.PeerAddress == address)
+        );
 
-    /// <summary>Waits until a cluster that another initial member has formed expects this node, for example after a restore. Then joins that
-    /// cluster. The wait ends as soon as the data directory has an identity.</summary>
+    /// <summary>
+    /// Waits until a cluster that another initial member has formed expects this node, for example after a restore.
+    /// Then joins that cluster. The wait ends as soon as the data directory has an identity.
+    /// </summary>
     private async Task WaitToBeAddedAsync()
     {
         while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())
@@ -181,14 +229,22 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Joins the running cluster if the other initial members have formed it, and it expects this node. This method lets a node that uses
-    /// <c>--cluster</c> rejoin after losing its disk.</summary>
+    /// <summary>
+    /// Joins the running cluster if the other initial members have formed it, and it expects this node. This method
+    /// lets a node that uses <c>--cluster</c> rejoin after losing its disk.
+    /// </summary>
     /// <returns>True if this node is joining the cluster.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {
-        ProbeResult[] probes = await Task.WhenAll((Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? [])
-            .Select(other => _environment.ProbeAsync(_self, other.PeerAddress, ProbeIntervalMs, limitMs: ProbeIntervalMs + 200)));
-        ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsSender: true }).Select(probe => probe.Node!.ClientAddress)];
+        ProbeResult[] probes = await Task.WhenAll(
+            (Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? []).Select(other =>
+                _environment.ProbeAsync(_self, other.PeerAddress, ProbeIntervalMs, limitMs: ProbeIntervalMs + 200)
+            )
+        );
+        ImmutableArray<string> urls =
+        [
+            .. probes.Where(probe => probe.Node is { ExpectsSender: true }).Select(probe => probe.Node!.ClientAddress),
+        ];
         if (!urls.IsEmpty && _directory.Identity is null)
         {
             Conclude(new DiscoveryStep(DiscoveryAction.Release, "", null));
@@ -207,7 +263,8 @@ internal sealed class Bootstrapper : IDisposable
         return bootstrap;
     }
 
-    private IReadOnlyList<string> AddressesOf(Member initialMember) => [initialMember.PeerAddress, .. _discovery?.Book.Find(initialMember.Name) ?? []];
+    private IReadOnlyList<string> AddressesOf(Member initialMember) =>
+        [initialMember.PeerAddress, .. _discovery?.Book.Find(initialMember.Name) ?? []];
 
     private void WriteIdentity(NodeIdentity identity)
     {
@@ -247,8 +304,12 @@ internal sealed class Bootstrapper : IDisposable
         {
             case BootstrapTransition.Start:
                 Configuration initialMembers = _state.InitialMembers!;
-                DiscoveryLog.Bootstrapping(_log, _self.Name, string.Join(", ", initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
-                    _settings.Discover!.ToString());
+                DiscoveryLog.Bootstrapping(
+                    _log,
+                    _self.Name,
+                    string.Join(", ", initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
+                    _settings.Discover!.ToString()
+                );
                 Form(initialMembers, _directory.Identity).Start(OnBootstrapped);
                 break;
             case BootstrapTransition.Abort:
@@ -276,8 +337,11 @@ internal sealed class Bootstrapper : IDisposable
     {
         if (_directory.Identity is not null)
         {
-            throw new DataDirectoryException(_directory.Path, -1,
-                $"it belongs to an initial member of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster");
+            throw new DataDirectoryException(
+                _directory.Path,
+                -1,
+                $"it belongs to an initial member of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster"
+            );
         }
 
         ulong instance = _directory.GetOrCreateInstance(_environment.NextRandom);
@@ -293,7 +357,10 @@ internal sealed class Bootstrapper : IDisposable
         });
     }
 
-    /// <returns>False after the shutdown, when another process may own the data directory. The node then repeats its request at the next start.</returns>
+    /// <returns>
+    /// False after the shutdown, when another process may own the data directory. The node then repeats its request at
+    /// the next start.
+    /// </returns>
     private bool TryWriteJoinedIdentity(NodeIdentity identity)
     {
         lock (_gate)
@@ -311,14 +378,14 @@ internal sealed class Bootstrapper : IDisposable
 
     /// <summary>Continues in the background, because the caller has to serve other initial members.</summary>
     private void OnBootstrapped(BootstrapStep step) => _environment.Start(Job.Startup, async () =>
-    {
-        if (step.Action == BootstrapAction.Formed)
         {
-            _run(step.Identity!);
-        }
-        else if (!await JoinIfExpectedAsync())
-        {
-            _environment.Fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
-        }
-    });
+            if (step.Action == BootstrapAction.Formed)
+            {
+                _run(step.Identity!);
+            }
+            else if (!await JoinIfExpectedAsync())
+            {
+                _environment.Fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
+            }
+        });
 }

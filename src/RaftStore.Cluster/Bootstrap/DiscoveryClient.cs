@@ -3,18 +3,29 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Repeatedly probes every address of a DNS name. While this node has no cluster, discovery looks for initial members or a cluster to join. Once this
-/// node has a cluster, discovery looks for members whose addresses have changed.</summary>
+/// <summary>
+/// Repeatedly probes every address of a DNS name. While this node has no cluster, discovery looks for initial members
+/// or a cluster to join. Once this node has a cluster, discovery looks for members whose addresses have changed.
+/// </summary>
 /// <param name="target">The DNS name and port.</param>
 /// <param name="discovery">Decides what to do while this node has no cluster.</param>
-internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self, PeerDiscovery discovery, BootstrapEnvironment environment) : IDisposable
+internal sealed class DiscoveryClient(
+    DiscoveryTarget target,
+    PeerIdentity self,
+    PeerDiscovery discovery,
+    BootstrapEnvironment environment
+) : IDisposable
 {
-    /// <summary>Time between two rounds, in milliseconds. Random jitter shortens the pause by up to half, so that nodes do not probe at the same
-    /// time.</summary>
+    /// <summary>
+    /// Time between two rounds, in milliseconds. Random jitter shortens the pause by up to half, so that nodes do not
+    /// probe at the same time.
+    /// </summary>
     private const int PauseMs = 1000;
 
-    /// <summary>The interval between discovery rounds once this node belongs to a cluster, in milliseconds. Rounds are infrequent, because the search for a
-    /// dead member may go on for days.</summary>
+    /// <summary>
+    /// The interval between discovery rounds once this node belongs to a cluster, in milliseconds. Rounds are
+    /// infrequent, because the search for a dead member may go on for days.
+    /// </summary>
     private const int SettledPauseMs = 5000;
 
     /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
@@ -40,15 +51,20 @@ internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self,
     public string Detail => _detail;
 
     /// <summary>Starts probing.</summary>
-    /// <param name="conclude">Receives the result of each discovery round until this node has a cluster (see <see cref="Settle"/>). Pass null if this node
-    /// already belongs to a cluster.</param>
+    /// <param name="conclude">
+    /// Receives the result of each discovery round until this node has a cluster (see <see cref="Settle"/>). Pass null
+    /// if this node already belongs to a cluster.
+    /// </param>
     public void Start(Action<DiscoveryStep>? conclude)
     {
         _conclude = conclude;
         environment.Start(Job.Discovery, RunAsync);
     }
 
-    /// <summary>Ends the search, because this node has a cluster. Later discovery rounds run only on request (see <see cref="Want"/>).</summary>
+    /// <summary>
+    /// Ends the search, because this node has a cluster. Later discovery rounds run only on request (see
+    /// <see cref="Want"/>).
+    /// </summary>
     public void Settle()
     {
         lock (_gate)
@@ -83,9 +99,15 @@ internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self,
         {
             (string[] shown, string error) = await ResolveAsync();
 
-            // A probe has two timeouts: one to connect, and one for the response. Only a hung DNS lookup can make a probe take longer than their sum.
-            ProbeResult[] probes = await Task.WhenAll(discovery.AddressesToProbe(shown)
-                .Select(address => environment.ProbeAsync(self, address, ResponseTimeoutMs, limitMs: 2 * ResponseTimeoutMs)));
+            // A probe has two timeouts: one to connect, and one for the response. Only a hung DNS lookup can make a
+            // probe take longer than their sum.
+            ProbeResult[] probes = await Task.WhenAll(
+                discovery
+                    .AddressesToProbe(shown)
+                    .Select(address =>
+                        environment.ProbeAsync(self, address, ResponseTimeoutMs, limitMs: 2 * ResponseTimeoutMs)
+                    )
+            );
             ProbeResult[] results = UnboundAddressFilter.Exclude(probes, Unserved);
             Book.Note(results);
             Action<DiscoveryStep>? conclude;

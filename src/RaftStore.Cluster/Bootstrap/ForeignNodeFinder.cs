@@ -4,30 +4,47 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Looks for nodes of other clusters where this node expects its peers: at the addresses of voters that are not connected, in <c>--cluster</c> and
-/// <c>--join</c>, and behind <c>--discover</c>. Raft cannot notice these, because each of the clusters may have a quorum of its own (ADR 55).</summary>
+/// <summary>
+/// Looks for nodes of other clusters where this node expects its peers: at the addresses of voters that are not
+/// connected, in <c>--cluster</c> and <c>--join</c>, and behind <c>--discover</c>. Raft cannot notice these, because
+/// each of the clusters may have a quorum of its own (ADR 55).
+/// </summary>
 /// <param name="members">Returns the members as of the last applied entry.</param>
 /// <param name="isConnected">Tells whether a member has a connection to this node.</param>
 internal sealed class ForeignNodeFinder(
-    ServerSettings settings, PeerIdentity self, Func<Configuration> members, Func<NodeId, bool> isConnected, BootstrapEnvironment environment, ILogger log)
+    ServerSettings settings,
+    PeerIdentity self,
+    Func<Configuration> members,
+    Func<NodeId, bool> isConnected,
+    BootstrapEnvironment environment,
+    ILogger log
+)
 {
-    /// <summary>The time between two rounds, in milliseconds. In a healthy cluster, a round opens no connection.</summary>
+    /// <summary>
+    /// The time between two rounds, in milliseconds. In a healthy cluster, a round opens no connection.
+    /// </summary>
     private const int IntervalMs = 10_000;
 
     /// <summary>How long a lookup or a probe may take, in milliseconds.</summary>
     private const int TimeoutMs = 2000;
 
-    /// <summary>The configured addresses at which a node of this cluster has responded. They are not probed again.</summary>
+    /// <summary>
+    /// The configured addresses at which a node of this cluster has responded. They are not probed again.
+    /// </summary>
     private readonly HashSet<string> _confirmed = [];
 
     private volatile ForeignNodes? _found;
 
     /// <summary>The result of the last round. Any thread may read it.</summary>
-    /// <remarks>Before the first round, a node that is its own quorum cannot know that it is in the right cluster. Any other node needs peers to be
-    /// ready.</remarks>
-    public ForeignNodes Found => _found ?? (members().IsSoleVoter(self.Id) && ExpectsPeers ? ForeignNodes.Unknown : ForeignNodes.None);
+    /// <remarks>
+    /// Before the first round, a node that is its own quorum cannot know that it is in the right cluster. Any other
+    /// node needs peers to be ready.
+    /// </remarks>
+    public ForeignNodes Found =>
+        _found ?? (members().IsSoleVoter(self.Id) && ExpectsPeers ? ForeignNodes.Unknown : ForeignNodes.None);
 
-    private bool ExpectsPeers => settings.InitialMembers.Length > 1 || settings.Discover is not null || !settings.Join.IsEmpty;
+    private bool ExpectsPeers =>
+        settings.InitialMembers.Length > 1 || settings.Discover is not null || !settings.Join.IsEmpty;
 
     /// <summary>Probes in rounds, until the node stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -55,12 +72,17 @@ internal sealed class ForeignNodeFinder(
     private async Task<ForeignNodes> FindAsync()
     {
         string[] discovered = await ResolveAsync();
-        IEnumerable<string> listed = settings.InitialMembers.Where(member => member.Name != self.Name).Select(member => member.PeerAddress);
+        IEnumerable<string> listed = settings
+            .InitialMembers.Where(member => member.Name != self.Name)
+            .Select(member => member.PeerAddress);
         string[] configured = [.. listed, .. settings.Join, .. discovered];
         _confirmed.IntersectWith(configured);
 
         ImmutableArray<Member> voters = members().Voters;
-        string[] missing = [.. voters.Where(voter => voter.Id != self.Id && !isConnected(voter.Id)).Select(voter => voter.PeerAddress)];
+        string[] missing =
+        [
+            .. voters.Where(voter => voter.Id != self.Id && !isConnected(voter.Id)).Select(voter => voter.PeerAddress),
+        ];
         IEnumerable<string> addresses = configured.Except(_confirmed).Union(missing);
         ProbedNode?[] responses = await Task.WhenAll(addresses.Select(AskAsync));
 
@@ -102,7 +124,9 @@ internal sealed class ForeignNodeFinder(
 
         try
         {
-            string[] listed = await environment.Network.ResolveAsync(target).WaitAsync(TimeSpan.FromMilliseconds(TimeoutMs), environment.Time);
+            string[] listed = await environment
+                .Network.ResolveAsync(target)
+                .WaitAsync(TimeSpan.FromMilliseconds(TimeoutMs), environment.Time);
             return [.. listed.Order(StringComparer.Ordinal).Take(PeerDiscovery.MaxProbed)];
         }
         catch (Exception e) when (e is SocketException or TimeoutException)
@@ -114,8 +138,10 @@ internal sealed class ForeignNodeFinder(
 }
 
 /// <summary>The nodes of other clusters at the addresses of this node's peers.</summary>
-/// <param name="IsOutnumbering">True if they are at least as many as this cluster's remaining voters. One stray node must not take a majority out of
-/// service.</param>
+/// <param name="IsOutnumbering">
+/// True if they are at least as many as this cluster's remaining voters. One stray node must not take a majority out of
+/// service.
+/// </param>
 internal sealed record ForeignNodes(ImmutableArray<ProbedNode> Nodes, bool IsOutnumbering)
 {
     /// <summary>No other cluster was found.</summary>

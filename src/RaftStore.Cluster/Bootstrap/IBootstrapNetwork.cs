@@ -12,7 +12,10 @@ internal interface IBootstrapNetwork
     /// <exception cref="SocketException">The name has no address, or no server responded.</exception>
     Task<string[]> ResolveAsync(DiscoveryTarget target);
 
-    /// <summary>Asks the node at an address for its identity. The timeout applies separately to connecting and to waiting for the response.</summary>
+    /// <summary>
+    /// Asks the node at an address for its identity. The timeout applies separately to connecting and to waiting for
+    /// the response.
+    /// </summary>
     Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs);
 
     /// <summary>Asks the node at a client URL for its name and its cluster. This needs no permission.</summary>
@@ -28,13 +31,22 @@ internal interface IBootstrapNetwork
     /// <summary>Posts JSON to a member's HTTP API.</summary>
     /// <exception cref="HttpRequestException">The member did not respond.</exception>
     /// <exception cref="OperationCanceledException">The request was cancelled, or timed out.</exception>
-    Task<(HttpStatusCode Status, string Body)> PostAsync(string url, byte[] json, int timeoutMs, CancellationToken cancellationToken);
+    Task<(HttpStatusCode Status, string Body)> PostAsync(
+        string url,
+        byte[] json,
+        int timeoutMs,
+        CancellationToken cancellationToken
+    );
 }
 
-/// <summary>A connection to a peer port, with one response for each request. Disposing of it ends a pending request.</summary>
+/// <summary>
+/// A connection to a peer port, with one response for each request. Disposing of it ends a pending request.
+/// </summary>
 internal interface IBootstrapConnection : IDisposable
 {
-    /// <summary>Sends a message and returns the response; null if the other side closed the connection instead.</summary>
+    /// <summary>
+    /// Sends a message and returns the response; null if the other side closed the connection instead.
+    /// </summary>
     /// <exception cref="SocketException">The connection broke.</exception>
     /// <exception cref="HandshakeException">The response is malformed, too long or late.</exception>
     Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs);

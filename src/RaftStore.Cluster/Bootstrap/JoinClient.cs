@@ -9,16 +9,27 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Asks a running cluster to add this node (<c>--join</c> or DNS). Retries until a member accepts or permanently rejects the request.</summary>
-/// <param name="instance">The instance id of this node's data directory. The caller must already have written the instance id to disk.</param>
+/// <summary>
+/// Asks a running cluster to add this node (<c>--join</c> or DNS). Retries until a member accepts or permanently
+/// rejects the request.
+/// </summary>
+/// <param name="instance">
+/// The instance id of this node's data directory. The caller must already have written the instance id to disk.
+/// </param>
 /// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
-internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, BootstrapEnvironment environment, ILogger log)
-    : IDisposable
+internal sealed class JoinClient(
+    ServerSettings settings,
+    ulong instance,
+    Func<IReadOnlyList<string>> urls,
+    BootstrapEnvironment environment,
+    ILogger log
+) : IDisposable
 {
     /// <summary>Time between two attempts, in milliseconds.</summary>
     private const int PauseMs = 500;
 
-    private const string NoResponse = "it closed the connection without an HTTP response; use the member's client URL, not its peer address";
+    private const string NoResponse =
+        "it closed the connection without an HTTP response; use the member's client URL, not its peer address";
 
     private readonly CancellationTokenSource _stop = new();
     private volatile string _detail = "asking the cluster to add this node";
@@ -60,32 +71,47 @@ internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<I
         try
         {
             (HttpStatusCode status, string text) = await environment.Network.PostAsync(
-                url.TrimEnd('/') + "/v1/cluster/members", Body(), 2 * settings.RequestTimeoutMs, _stop.Token);
+                url.TrimEnd('/') + "/v1/cluster/members",
+                Body(),
+                2 * settings.RequestTimeoutMs,
+                _stop.Token
+            );
             if (status is >= HttpStatusCode.OK and < HttpStatusCode.MultipleChoices)
             {
                 return Read(text);
             }
 
-            // The other node's "not ready" error may say that it is waiting for this node. That text would be confusing in this node's own status, so replace
-            // it.
+            // The other node's "not ready" error may say that it is waiting for this node. That text would be confusing
+            // in this node's own status, so replace it.
             ProblemResponse? problem = ReadProblem(text);
-            string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
-                : problem?.Detail ?? $"it responded with status {(int)status}";
+            string reason =
+                problem?.Type == ErrorTypes.NotReady
+                    ? "it is not in a cluster yet, or has no leader"
+                    : problem?.Detail ?? $"it responded with status {(int)status}";
 
             // Retry a "member unreachable" error, because this node's address may not be resolvable yet.
             bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
             if (!mayPass && status is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
             {
-                throw new DataDirectoryException(settings.DataPath, -1, $"the cluster refuses to add {settings.Name}: {reason.TrimEnd('.')} (says {url})");
+                throw new DataDirectoryException(
+                    settings.DataPath,
+                    -1,
+                    $"the cluster refuses to add {settings.Name}: {reason.TrimEnd('.')} (says {url})"
+                );
             }
 
-            const string Remedy = " Give this node --join-token-file, or add a user without a password for its certificate: see docs/users.md.";
+            const string Remedy =
+                " Give this node --join-token-file, or add a user without a password for its certificate: see docs/users.md.";
             Note($"{url}: {reason}{(status == HttpStatusCode.Unauthorized ? Remedy : "")}");
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or JsonException or FormatException
-            || (exception is OperationCanceledException && !_stop.IsCancellationRequested))
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or JsonException or FormatException
+                || (exception is OperationCanceledException && !_stop.IsCancellationRequested)
+            )
         {
-            Note($"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoResponse : exception.GetBaseException().Message)}");
+            Note(
+                $"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoResponse : exception.GetBaseException().Message)}"
+            );
         }
 
         return null;
@@ -105,17 +131,25 @@ internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<I
     {
         bool hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
         bool isSpare = settings is { Discover: not null, DeadMemberTimeoutMs: not null, IsReadReplica: false };
-        AddMemberRequest member = new(settings.Name, settings.PeerAdvertise, settings.Advertise,
-            Instance: instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: settings.Rejoins ? true : null,
-            Zone: hasPlacement ? settings.Zone : null, LeaderPriority: hasPlacement ? settings.LeaderPriority : null,
+        AddMemberRequest member = new(
+            settings.Name,
+            settings.PeerAdvertise,
+            settings.Advertise,
+            Instance: instance.ToString("x16", CultureInfo.InvariantCulture),
+            Rejoin: settings.Rejoins ? true : null,
+            Zone: hasPlacement ? settings.Zone : null,
+            LeaderPriority: hasPlacement ? settings.LeaderPriority : null,
             ReadReplica: settings.IsReadReplica ? true : null,
-            Spare: isSpare ? true : null, BootstrapExpect: isSpare ? settings.BootstrapExpect : null);
+            Spare: isSpare ? true : null,
+            BootstrapExpect: isSpare ? settings.BootstrapExpect : null
+        );
         return JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest);
     }
 
     private NodeIdentity Read(string text)
     {
-        MemberChangeResponse added = JsonSerializer.Deserialize(text, ApiJson.Default.MemberChangeResponse) ?? throw new FormatException("its body is null");
+        MemberChangeResponse added = JsonSerializer.Deserialize(text, ApiJson.Default.MemberChangeResponse)
+            ?? throw new FormatException("its body is null");
         if (added.Warning is { } warning)
         {
             BootstrapLog.JoinWarning(log, warning);
@@ -124,7 +158,9 @@ internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<I
         Configuration configuration = ConfigurationCodec.TryDecode(added.Configuration ?? [])
             ?? throw new FormatException("its configuration comes from a newer version");
         NodeId id = new(uint.Parse(added.Id ?? "", NumberStyles.None, CultureInfo.InvariantCulture));
-        ClusterId cluster = new(ulong.Parse(added.ClusterId ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
+        ClusterId cluster = new(
+            ulong.Parse(added.ClusterId ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)
+        );
         return configuration.Find(id) is { } self && self.Instance == instance && !configuration.IsJoint
             ? new NodeIdentity(cluster, id, settings.Name, BootstrapPhase.Formed, configuration) { Instance = instance }
             : throw new FormatException("its members do not include this node as requested, or are being changed");

@@ -18,16 +18,22 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
     private DnsServerResolver? _resolver;
 
     /// <inheritdoc/>
-    public Task<string[]> ResolveAsync(DiscoveryTarget target) => Offload.RunBlockingAsync<string[]>(() =>
-    {
-        if (target.Server is { } server)
+    public Task<string[]> ResolveAsync(DiscoveryTarget target) =>
+        Offload.RunBlockingAsync<string[]>(() =>
         {
-            _resolver ??= new DnsServerResolver(server);
-        }
+            if (target.Server is { } server)
+            {
+                _resolver ??= new DnsServerResolver(server);
+            }
 
-        IReadOnlyList<IPAddress> found = _resolver?.Resolve(target.Name) ?? Dns.GetHostAddresses(target.Name);
-        return [.. found.Select(address => new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, target.Port).ToString())];
-    });
+            IReadOnlyList<IPAddress> found = _resolver?.Resolve(target.Name) ?? Dns.GetHostAddresses(target.Name);
+            return
+            [
+                .. found.Select(address =>
+                    new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, target.Port).ToString()
+                ),
+            ];
+        });
 
     /// <inheritdoc/>
     public Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs) =>
@@ -42,7 +48,10 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
             using HttpResponseMessage response = await client.GetAsync(new Uri($"{url.TrimEnd('/')}/livez"));
             response.Headers.NonValidated.TryGetValues("RaftStore-Node", out HeaderStringValues name);
             response.Headers.NonValidated.TryGetValues("RaftStore-Cluster", out HeaderStringValues cluster);
-            if (NodeName.IsValid(name.ToString()) && ulong.TryParse(cluster.ToString(), NumberStyles.AllowHexSpecifier, provider: null, out ulong id))
+            if (
+                NodeName.IsValid(name.ToString())
+                && ulong.TryParse(cluster.ToString(), NumberStyles.AllowHexSpecifier, provider: null, out ulong id)
+            )
             {
                 return new ProbedNode(url, name.ToString(), new ClusterId(id));
             }
@@ -56,28 +65,36 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
     }
 
     /// <inheritdoc/>
-    public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) => Offload.RunBlockingAsync<IBootstrapConnection>(() =>
-    {
-        PeerSocket socket = sockets.Connect(address, timeoutMs);
-        try
+    public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) =>
+        Offload.RunBlockingAsync<IBootstrapConnection>(() =>
         {
-            socket.CheckIsOf(other.Name, other.PeerAddress, address);
-            return new Connection(socket);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
-    });
+            PeerSocket socket = sockets.Connect(address, timeoutMs);
+            try
+            {
+                socket.CheckIsOf(other.Name, other.PeerAddress, address);
+                return new Connection(socket);
+            }
+            catch
+            {
+                socket.Dispose();
+                throw;
+            }
+        });
 
     /// <inheritdoc/>
-    public async Task<(HttpStatusCode Status, string Body)> PostAsync(string url, byte[] json, int timeoutMs, CancellationToken cancellationToken)
+    public async Task<(HttpStatusCode Status, string Body)> PostAsync(
+        string url,
+        byte[] json,
+        int timeoutMs,
+        CancellationToken cancellationToken
+    )
     {
         using HttpClient client = CreateClient(timeoutMs);
         using HttpRequestMessage request = new(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
-        request.Headers.Authorization = joinTokenFile is null ? null : new AuthenticationHeaderValue("Bearer", ReadToken(joinTokenFile));
+        request.Headers.Authorization = joinTokenFile is null
+            ? null
+            : new AuthenticationHeaderValue("Bearer", ReadToken(joinTokenFile));
         using HttpResponseMessage response = await client.SendAsync(request, cancellationToken);
         return (response.StatusCode, await response.Content.ReadAsStringAsync(cancellationToken));
     }
@@ -91,10 +108,17 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
             handler.SslOptions.Trust(credentials.Authorities!);
         }
 
-        return new HttpClient(handler) { Timeout = TimeSpan.FromMilliseconds(timeoutMs), MaxResponseContentBufferSize = MaxResponseBytes };
+        return new HttpClient(handler)
+        {
+            Timeout = TimeSpan.FromMilliseconds(timeoutMs),
+            MaxResponseContentBufferSize = MaxResponseBytes,
+        };
     }
 
-    /// <summary>Reads the token for each request, because it may come late or be renewed, and a member does not need it any more.</summary>
+    /// <summary>
+    /// Reads the token for each request, because it may come late or be renewed, and a member does not need it any
+    /// more.
+    /// </summary>
     /// <exception cref="HttpRequestException">There is no token yet.</exception>
     private static string ReadToken(string path)
     {
@@ -113,11 +137,12 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
 
     private sealed class Connection(PeerSocket socket) : IBootstrapConnection
     {
-        public Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs) => Offload.RunBlockingAsync(() =>
-        {
-            socket.SendAll(HandshakeFrames.Encode(message), timeoutMs);
-            return HandshakeFrames.Read(socket, maxResponseBytes, timeoutMs);
-        });
+        public Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs) =>
+            Offload.RunBlockingAsync(() =>
+            {
+                socket.SendAll(HandshakeFrames.Encode(message), timeoutMs);
+                return HandshakeFrames.Read(socket, maxResponseBytes, timeoutMs);
+            });
 
         public void Dispose() => socket.Dispose();
     }

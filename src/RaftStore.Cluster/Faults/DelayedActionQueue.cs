@@ -2,11 +2,15 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Faults;
 
-/// <summary>Runs actions after a delay, on its own thread. Actions that are due at the same time run in the order in which they were
-/// added.</summary>
+/// <summary>
+/// Runs actions after a delay, on its own thread. Actions that are due at the same time run in the order in which they
+/// were added.
+/// </summary>
 internal sealed class DelayedActionQueue : IDisposable
 {
-    /// <summary>The capacity in bytes. A full queue drops new actions, as a full network buffer drops packets.</summary>
+    /// <summary>
+    /// The capacity in bytes. A full queue drops new actions, as a full network buffer drops packets.
+    /// </summary>
     public const long MaxBytes = 64 << 20;
 
     private readonly object _gate = new();
@@ -16,7 +20,8 @@ internal sealed class DelayedActionQueue : IDisposable
     private long _bytes;
     private bool _isStopped;
 
-    public DelayedActionQueue(Supervisor supervisor) => _thread = supervisor.StartThread(Job.FaultInjection, "raftstore-delays", Run);
+    public DelayedActionQueue(Supervisor supervisor) =>
+        _thread = supervisor.StartThread(Job.FaultInjection, "raftstore-delays", Run);
 
     /// <summary>Schedules an action.</summary>
     /// <param name="delayMs">The delay in milliseconds.</param>

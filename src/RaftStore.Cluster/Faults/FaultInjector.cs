@@ -5,11 +5,17 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Faults;
 
-/// <summary>Injects faults into one node: it drops or delays frames to and from other members, slows down log writes, or changes the speed of the clock. The
-/// injector wraps the node's interfaces, so the node is unaware of the faults.</summary>
-/// <remarks>Connections stay open, so the peer sees only silence, as in a network partition. Only <see cref="Reset"/> closes them.</remarks>
+/// <summary>
+/// Injects faults into one node: it drops or delays frames to and from other members, slows down log writes, or changes
+/// the speed of the clock. The injector wraps the node's interfaces, so the node is unaware of the faults.
+/// </summary>
+/// <remarks>
+/// Connections stay open, so the peer sees only silence, as in a network partition. Only <see cref="Reset"/> closes
+/// them.
+/// </remarks>
 /// <param name="meter">Counts delayed frames that turn out to be invalid when they are delivered.</param>
-internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter, Supervisor supervisor, ILogger log) : IDisposable
+internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter, Supervisor supervisor, ILogger log)
+    : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly DelayedActionQueue _delays = new(supervisor);
@@ -27,7 +33,9 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     /// <summary>Frames delayed on purpose since the start.</summary>
     public long FramesDelayed => Interlocked.Read(ref _framesDelayed);
 
-    /// <summary>Changes the faults for all further frames. Frames already delayed still arrive when they are due.</summary>
+    /// <summary>
+    /// Changes the faults for all further frames. Frames already delayed still arrive when they are due.
+    /// </summary>
     /// <param name="change">Builds the new plan from the current plan.</param>
     /// <returns>The new plan.</returns>
     public FaultPlan Change(Func<FaultPlan, FaultPlan> change)
@@ -53,23 +61,25 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     }
 
     /// <summary>Wraps the function that receives frames from the transport.</summary>
-    public Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Before(Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> receive)
-        => (from, channel, frame) =>
-    {
-        if (!TryFind(Plan.From, from, out PeerFault fault))
+    public Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Before(
+        Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> receive
+    ) =>
+        (from, channel, frame) =>
         {
-            return receive(from, channel, frame);
-        }
-
-        Inject(fault, frame.Length, () =>
-        {
-            if (receive(from, channel, frame) is not null)
+            if (!TryFind(Plan.From, from, out PeerFault fault))
             {
-                meter.CountFrameRefused();
+                return receive(from, channel, frame);
             }
-        });
-        return null;
-    };
+
+            Inject(fault, frame.Length, () =>
+            {
+                if (receive(from, channel, frame) is not null)
+                {
+                    meter.CountFrameRefused();
+                }
+            });
+            return null;
+        };
 
     /// <summary>Lets the fault plan slow down the log writes of the given runtime.</summary>
     public void Drive(NodeRuntime runtime)
@@ -101,7 +111,9 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     private bool TryFind(ImmutableSortedDictionary<string, PeerFault> faults, NodeId peer, out PeerFault fault)
     {
         fault = default;
-        return !faults.IsEmpty && Volatile.Read(ref _transport)?.NameOf(peer) is { } name && faults.TryGetValue(name, out fault);
+        return !faults.IsEmpty
+            && Volatile.Read(ref _transport)?.NameOf(peer) is { } name
+            && faults.TryGetValue(name, out fault);
     }
 
     /// <returns>False if the frame is dropped.</returns>
@@ -138,7 +150,11 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
 /// <summary>Log lines of fault injection: event ids 2500 to 2599.</summary>
 internal static partial class FaultLog
 {
-    [LoggerMessage(2500, LogLevel.Warning, "Fault injection is on (--enable-fault-injection): anyone who reaches this node's client port can cut it off")]
+    [LoggerMessage(
+        2500,
+        LogLevel.Warning,
+        "Fault injection is on (--enable-fault-injection): anyone who reaches this node's client port can cut it off"
+    )]
     public static partial void Enabled(ILogger log);
 
     [LoggerMessage(2501, LogLevel.Warning, "Injected faults: {Plan}")]

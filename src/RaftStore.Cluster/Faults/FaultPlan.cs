@@ -5,7 +5,9 @@ namespace RaftStore.Cluster.Faults;
 
 /// <summary>The fault applied to frames between this node and one peer, in one direction.</summary>
 /// <param name="Drops">True to drop the frames.</param>
-/// <param name="DelayMs">Delay of frames that are not dropped, in milliseconds. Delayed frames keep their order.</param>
+/// <param name="DelayMs">
+/// Delay of frames that are not dropped, in milliseconds. Delayed frames keep their order.
+/// </param>
 internal readonly record struct PeerFault(bool Drops, int DelayMs)
 {
     /// <summary>True if frames are neither dropped nor delayed.</summary>
@@ -21,7 +23,10 @@ internal sealed record FaultPlan
     /// <summary>The longest delay of a log write, in milliseconds.</summary>
     public const int MaxLogStallMs = 600_000;
 
-    private static readonly ImmutableSortedDictionary<string, PeerFault> NoFaults = ImmutableSortedDictionary.Create<string, PeerFault>(StringComparer.Ordinal);
+    private static readonly ImmutableSortedDictionary<string, PeerFault> NoFaults = ImmutableSortedDictionary.Create<
+        string,
+        PeerFault
+    >(StringComparer.Ordinal);
 
     public static readonly FaultPlan None = new();
 
@@ -40,23 +45,36 @@ internal sealed record FaultPlan
     public bool IsNone => To.IsEmpty && From.IsEmpty && LogStallMs == 0 && TickFactor == 1;
 
     /// <summary>Returns this plan with a change applied. Faults that the change does not mention are kept.</summary>
-    public FaultPlan With(FaultChange change) => new()
-    {
-        To = With(To, change.To, change.Fault),
-        From = With(From, change.From, change.Fault),
-        LogStallMs = change.LogStallMs ?? LogStallMs,
-        TickFactor = change.TickFactor ?? TickFactor,
-    };
+    public FaultPlan With(FaultChange change) =>
+        new()
+        {
+            To = With(To, change.To, change.Fault),
+            From = With(From, change.From, change.Fault),
+            LogStallMs = change.LogStallMs ?? LogStallMs,
+            TickFactor = change.TickFactor ?? TickFactor,
+        };
 
     /// <summary>One line for the log, in the format of <c>/v1/faults</c>.</summary>
-    public override string ToString() => IsNone ? "none"
-        : FormattableString.Invariant($$"""{"to":[{{Describe(To)}}],"from":[{{Describe(From)}}],"stallLogMs":{{LogStallMs}},"tickFactor":{{TickFactor}}}""");
+    public override string ToString() =>
+        IsNone
+            ? "none"
+            : FormattableString.Invariant(
+                $$"""{"to":[{{Describe(To)}}],"from":[{{Describe(From)}}],"stallLogMs":{{LogStallMs}},"tickFactor":{{TickFactor}}}"""
+            );
 
-    private static string Describe(ImmutableSortedDictionary<string, PeerFault> faults) => string.Join(',', faults.Select(
-        fault => $$"""{"peer":"{{fault.Key}}","drop":{{(fault.Value.Drops ? "true" : "false")}},"delayMs":{{fault.Value.DelayMs}}}"""));
+    private static string Describe(ImmutableSortedDictionary<string, PeerFault> faults) =>
+        string.Join(
+            ',',
+            faults.Select(fault =>
+                $$"""{"peer":"{{fault.Key}}","drop":{{(fault.Value.Drops ? "true" : "false")}},"delayMs":{{fault.Value.DelayMs}}}"""
+            )
+        );
 
     private static ImmutableSortedDictionary<string, PeerFault> With(
-        ImmutableSortedDictionary<string, PeerFault> faults, IReadOnlyList<string> peers, PeerFault fault)
+        ImmutableSortedDictionary<string, PeerFault> faults,
+        IReadOnlyList<string> peers,
+        PeerFault fault
+    )
     {
         foreach (string peer in peers)
         {
@@ -70,12 +88,25 @@ internal sealed record FaultPlan
 /// <summary>One request to change the faults.</summary>
 /// <param name="To">Receivers, by name.</param>
 /// <param name="From">Senders, by name.</param>
-/// <param name="Fault">The fault to apply to the frames of the listed receivers and senders. To clear a fault, pass one that neither drops nor delays
-/// frames.</param>
+/// <param name="Fault">
+/// The fault to apply to the frames of the listed receivers and senders. To clear a fault, pass one that neither drops
+/// nor delays frames.
+/// </param>
 /// <param name="LogStallMs">Delay of log writes, in milliseconds; null for no change.</param>
-/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null for no change.</param>
-internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor)
+/// <param name="TickFactor">
+/// The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null for no change.
+/// </param>
+internal sealed record FaultChange(
+    IReadOnlyList<string> To,
+    IReadOnlyList<string> From,
+    PeerFault Fault,
+    int? LogStallMs,
+    double? TickFactor
+)
 {
-    /// <summary>The members whose connections are to be closed. The connections are closed only once, so the fault plan does not store this list.</summary>
+    /// <summary>
+    /// The members whose connections are to be closed. The connections are closed only once, so the fault plan does not
+    /// store this list.
+    /// </summary>
     public IReadOnlyList<string> Reset { get; init; } = [];
 }

@@ -6,10 +6,19 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Updates this node's addresses in the configuration if they have changed, so that a node can restart on another machine or port without manual
-/// steps. The addresses are published only once after startup, so that an operator can change them later.</summary>
+/// <summary>
+/// Updates this node's addresses in the configuration if they have changed, so that a node can restart on another
+/// machine or port without manual steps. The addresses are published only once after startup, so that an operator can
+/// change them later.
+/// </summary>
 /// <param name="probe">Probes a peer address, with a timeout in milliseconds.</param>
-internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, Func<string, int, Task<PeerProbeResult>> probe, ILogger log)
+internal sealed class AddressPublisher(
+    Replica replica,
+    NodeClock clock,
+    PeerIdentity self,
+    Func<string, int, Task<PeerProbeResult>> probe,
+    ILogger log
+)
 {
     /// <summary>Time for this node to apply an update that may have succeeded, in milliseconds.</summary>
     private const int ApplyMs = 250;
@@ -29,16 +38,27 @@ internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIde
             return null;
         }
 
-        bool isPeerNew = !string.Equals(entry.PeerAddress, self.PeerAddress, StringComparison.OrdinalIgnoreCase)
-            && HostPort.TryParse(self.PeerAddress, out HostPort peer) && peer.Port != 0;
+        bool isPeerNew =
+            !string.Equals(entry.PeerAddress, self.PeerAddress, StringComparison.OrdinalIgnoreCase)
+            && HostPort.TryParse(self.PeerAddress, out HostPort peer)
+            && peer.Port != 0;
 
-        bool isClientNew = !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
-            && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client) && client.Endpoint.Port != 0;
+        bool isClientNew =
+            !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
+            && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client)
+            && client.Endpoint.Port != 0;
 
-        // The Raft configuration has no client address for an initial member. Peers learn the client address from handshakes, so the address need not be
-        // written to the Raft log.
+        // The Raft configuration has no client address for an initial member. Peers learn the client address from
+        // handshakes, so the address need not be written to the Raft log.
         bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
-        return isWorthIt ? new MemberUpdate(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
+        return isWorthIt
+            ? new MemberUpdate(
+                self.Id,
+                isPeerNew ? self.PeerAddress : null,
+                isClientNew ? self.ClientAddress : null,
+                Instance: null
+            )
+            : null;
     }
 
     /// <summary>Runs until the configuration has this node's current addresses, or until the node stops.</summary>
@@ -73,9 +93,15 @@ internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIde
                 continue;
             }
 
-            // Each result below means that the address update may have been applied. The next loop iteration checks the configuration to find out.
-            bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
-                or AdminResult.NoLeader;
+            // Each result below means that the address update may have been applied. The next loop iteration checks the
+            // configuration to find out.
+            bool mayBeDone =
+                outcome.Result
+                is AdminResult.Done
+                    or AdminResult.Unchanged
+                    or AdminResult.Unknown
+                    or AdminResult.TimedOut
+                    or AdminResult.NoLeader;
             if (!mayBeDone && told != outcome.Result)
             {
                 DiscoveryLog.NotMoved(log, self.Id, outcome.Result);
@@ -86,18 +112,29 @@ internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIde
         }
     }
 
-    /// <summary>Members that have swapped addresses would wait for each other forever, because no two entries may have the same address. So this node first
-    /// lists its new address with a zero before the port. That text is free, leads to this node, and releases the old address.</summary>
-    /// <returns>True if the member list has changed. False also if this node does not respond at the address, which then really is another member's.</returns>
+    /// <summary>
+    /// Members that have swapped addresses would wait for each other forever, because no two entries may have the same
+    /// address. So this node first lists its new address with a zero before the port. That text is free, leads to this
+    /// node, and releases the old address.
+    /// </summary>
+    /// <returns>
+    /// True if the member list has changed. False also if this node does not respond at the address, which then really
+    /// is another member's.
+    /// </returns>
     private async Task<bool> TryReleaseOldAddressAsync(MemberUpdate change)
     {
         string padded = self.PeerAddress.Insert(self.PeerAddress.LastIndexOf(':') + 1, "0");
         return replica.Status.Configuration.Find(self.Id)?.PeerAddress != padded
             && (await probe(self.PeerAddress, AttemptMs)).Node?.Incarnation == self.Incarnation
-            && (await replica.ChangeMembershipAsync(change with { PeerAddress = padded }, clock.NowMs + AttemptMs)).Result == AdminResult.Done;
+            && (
+                await replica.ChangeMembershipAsync(change with { PeerAddress = padded }, clock.NowMs + AttemptMs)
+            ).Result == AdminResult.Done;
     }
 
-    // Only a node that has caught up may conclude that its addresses are right: an entry that it has not applied yet may change them.
-    private bool CanDecide() => replica.Status is { Leader.IsNone: false, IsRemoved: false } status && status.AppliedConfiguration.IsMember(self.Id)
+    // Only a node that has caught up may conclude that its addresses are right: an entry that it has not applied yet
+    // may change them.
+    private bool CanDecide() =>
+        replica.Status is { Leader.IsNone: false, IsRemoved: false } status
+        && status.AppliedConfiguration.IsMember(self.Id)
         && (status.FreshAsOfMs >= 0 || FindChange(self, status.AppliedConfiguration) is not null);
 }

@@ -12,10 +12,16 @@ internal sealed record TimelineEvent(string Kind, long Term, NodeId Member, stri
     public long TickMs { get; } = Environment.TickCount64;
 }
 
-/// <summary>The latest elections and membership changes since this node started. One thread at a time writes; any thread may read.</summary>
+/// <summary>
+/// The latest elections and membership changes since this node started. One thread at a time writes; any thread may
+/// read.
+/// </summary>
 internal sealed class ClusterTimeline
 {
-    /// <summary>The number of events to keep. A full timeline takes about 25 KiB, and covers several rolling restarts of a large cluster.</summary>
+    /// <summary>
+    /// The number of events to keep. A full timeline takes about 25 KiB, and covers several rolling restarts of a large
+    /// cluster.
+    /// </summary>
     internal const int MaxEvents = 256;
 
     private TimelineEvent[] _events = [];
@@ -26,9 +32,19 @@ internal sealed class ClusterTimeline
 
     public void Add(TimelineEvent added) => Volatile.Write(ref _events, [.. _events.TakeLast(MaxEvents - 1), added]);
 
-    /// <summary>Records that this node has found a leader. Finding the leader of the same term again is recorded as <c>leader-regained</c>.</summary>
+    /// <summary>
+    /// Records that this node has found a leader. Finding the leader of the same term again is recorded as
+    /// <c>leader-regained</c>.
+    /// </summary>
     public void LeaderFound(long term, NodeId leader, string name) =>
-        Add(_leader = new TimelineEvent(_leader?.Term == term ? "leader-regained" : "leader-elected", term, leader, name));
+        Add(
+            _leader = new TimelineEvent(
+                _leader?.Term == term ? "leader-regained" : "leader-elected",
+                term,
+                leader,
+                name
+            )
+        );
 
     /// <summary>Records that this node has lost its last known leader.</summary>
     public void LeaderLost()

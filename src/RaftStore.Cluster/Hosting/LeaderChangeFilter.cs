@@ -1,12 +1,16 @@
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Decides which leader changes to log. After a node has voted, it has no leader until the winner contacts it. A short time without a leader is part
-/// of a normal election, and is not an outage.</summary>
+/// <summary>
+/// Decides which leader changes to log. After a node has voted, it has no leader until the winner contacts it. A short
+/// time without a leader is part of a normal election, and is not an outage.
+/// </summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class LeaderChangeFilter(NodeId leader, long term)
 {
-    /// <summary>The time allowed for a normal election (a few messages and disk writes). If there is no leader for longer than this, requests are noticeably
-    /// delayed.</summary>
+    /// <summary>
+    /// The time allowed for a normal election (a few messages and disk writes). If there is no leader for longer than
+    /// this, requests are noticeably delayed.
+    /// </summary>
     public const int ElectionMs = 500;
 
     private NodeId _leader = leader;

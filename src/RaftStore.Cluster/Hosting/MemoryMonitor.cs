@@ -6,24 +6,34 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Forces garbage collections to keep the process within its memory budget, and notifies the node if memory is still low. A leader that is low on
-/// memory rejects puts.</summary>
-/// <remarks>Rejecting puts is the last resort, because the quota normally keeps the store within the budget. The store can still outgrow the budget if the
-/// cluster's quota is too large for this node's memory.</remarks>
+/// <summary>
+/// Forces garbage collections to keep the process within its memory budget, and notifies the node if memory is still
+/// low. A leader that is low on memory rejects puts.
+/// </summary>
+/// <remarks>
+/// Rejecting puts is the last resort, because the quota normally keeps the store within the budget. The store can still
+/// outgrow the budget if the cluster's quota is too large for this node's memory.
+/// </remarks>
 internal sealed class MemoryMonitor : IDisposable
 {
     private const int IntervalMs = 50;
 
-    /// <summary>The interval while memory use stands still. It is short enough to notice the start of a burst.</summary>
+    /// <summary>
+    /// The interval while memory use stands still. It is short enough to notice the start of a burst.
+    /// </summary>
     private const int IdleIntervalMs = 250;
 
     /// <summary>Memory use stands still if it changes by less than this between two checks.</summary>
     private const long IdleBytes = 256 << 10;
 
-    /// <summary>The minimum time between forced garbage collections, as a multiple of the last collection's duration.</summary>
+    /// <summary>
+    /// The minimum time between forced garbage collections, as a multiple of the last collection's duration.
+    /// </summary>
     private const int PauseFactor = 10;
 
-    /// <summary>A forced collection that stops the process for this long comes too close to the default election timeout.</summary>
+    /// <summary>
+    /// A forced collection that stops the process for this long comes too close to the default election timeout.
+    /// </summary>
     private const int LongPauseMs = 200;
 
     private readonly Replica _replica;
@@ -38,14 +48,23 @@ internal sealed class MemoryMonitor : IDisposable
     private long _lastPauseMs;
     private long _checkedBytes;
 
-    // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live heap.
+    // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live
+    // heap.
     private long _collectedBytes;
     private long _liveHeapBytes;
 
     /// <summary>Starts monitoring.</summary>
-    /// <param name="tuning">Null if the server is embedded in another application and shares that application's heap. If null, the monitor never forces a
-    /// garbage collection, and measures only the store's memory.</param>
-    public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, Supervisor supervisor, ILogger log)
+    /// <param name="tuning">
+    /// Null if the server is embedded in another application and shares that application's heap. If null, the monitor
+    /// never forces a garbage collection, and measures only the store's memory.
+    /// </param>
+    public MemoryMonitor(
+        Replica replica,
+        MemoryBudget budget,
+        IProcessTuning? tuning,
+        Supervisor supervisor,
+        ILogger log
+    )
     {
         _replica = replica;
         _budget = budget;
@@ -59,7 +78,9 @@ internal sealed class MemoryMonitor : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _isStopped = true;
 
-    /// <summary>Whether memory is low. To avoid flapping, the low-memory state ends only when usage is well below the threshold.</summary>
+    /// <summary>
+    /// Whether memory is low. To avoid flapping, the low-memory state ends only when usage is well below the threshold.
+    /// </summary>
     /// <param name="limits">The cluster's settings; null while the node has no state.</param>
     internal static bool IsLow(MemoryBudget budget, KvLimits? limits, long storeBytes, long liveHeapBytes, bool wasLow)
     {
@@ -68,8 +89,10 @@ internal sealed class MemoryMonitor : IDisposable
             || (limits?.EffectiveQuotaBytes > budget.QuotaBytes && storeBytes + margin > budget.QuotaBytes);
     }
 
-    /// <summary>Whether to avoid another long pause. A background collection frees garbage for reuse, but returns little to the OS. So the process may exceed
-    /// its budget by an eighth, which the default budget leaves free in a container.</summary>
+    /// <summary>
+    /// Whether to avoid another long pause. A background collection frees garbage for reuse, but returns little to the
+    /// OS. So the process may exceed its budget by an eighth, which the default budget leaves free in a container.
+    /// </summary>
     internal static bool MayCollectInBackground(MemoryBudget budget, long residentBytes, long lastPauseMs) =>
         lastPauseMs >= LongPauseMs && residentBytes < budget.TotalBytes / 8 * 9;
 
@@ -105,34 +128,53 @@ internal sealed class MemoryMonitor : IDisposable
     /// <summary>Warns once for each quota that a read replica cannot hold. A voter lowers the quota instead.</summary>
     private void WarnIfTooSmall()
     {
-        // The quota is known once the replica has caught up, and the leader has derived a quota from the voters' memory.
-        if (_replica is { Status: { FreshAsOfMs: >= 0 } status, View.Limits: { MemoryQuotaBytes: not KvLimits.None, EffectiveQuotaBytes: var quota } }
-            && quota > _budget.QuotaBytes && quota != _warnedQuotaBytes && status.AppliedConfiguration.IsReadReplica(status.Id))
+        // The quota is known once the replica has caught up, and the leader has derived a quota from the voters'
+        // memory.
+        if (
+            _replica
+                is {
+                    Status: { FreshAsOfMs: >= 0 } status,
+                    View.Limits: { MemoryQuotaBytes: not KvLimits.None, EffectiveQuotaBytes: var quota }
+                }
+            && quota > _budget.QuotaBytes
+            && quota != _warnedQuotaBytes
+            && status.AppliedConfiguration.IsReadReplica(status.Id)
+        )
         {
             _warnedQuotaBytes = quota;
             NodeLog.ReadReplicaTooSmall(_log, _budget.QuotaBytes, quota);
         }
     }
 
-    /// <summary>Forces a garbage collection when needed. The store's memory is unmanaged, so the garbage collector underestimates memory use and would collect
-    /// too late.</summary>
+    /// <summary>
+    /// Forces a garbage collection when needed. The store's memory is unmanaged, so the garbage collector
+    /// underestimates memory use and would collect too late.
+    /// </summary>
     private void CollectIfDue(long storeBytes)
     {
         // Asking the OS for the working set is slow, so skip the check while most of the memory budget is free.
-        if (_tuning is null || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16))
+        if (
+            _tuning is null
+            || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16)
+        )
         {
             return;
         }
 
         long residentBytes = Environment.WorkingSet;
         _collectedBytes = Math.Min(_collectedBytes, residentBytes - storeBytes);
-        bool hasGrown = residentBytes > _budget.TotalBytes / 4 * 3 && residentBytes - storeBytes > _collectedBytes + (_budget.TotalBytes / 32);
+        bool hasGrown =
+            residentBytes > _budget.TotalBytes / 4 * 3
+            && residentBytes - storeBytes > _collectedBytes + (_budget.TotalBytes / 32);
         if (hasGrown && !_isLow && MayCollectInBackground(_budget, residentBytes, _lastPauseMs))
         {
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
             _collectedBytes = residentBytes - storeBytes;
         }
-        else if ((hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + 1000)) && Environment.TickCount64 >= _nextCollectionMs)
+        else if (
+            (hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + 1000))
+            && Environment.TickCount64 >= _nextCollectionMs
+        )
         {
             Stopwatch pause = Stopwatch.StartNew();
             _tuning.CollectGarbage();
@@ -153,8 +195,13 @@ internal sealed class MemoryMonitor : IDisposable
         else if (_isLow)
         {
             // Name the limit that was reached: a store can outgrow its own share while the rest of the budget is free.
-            NodeLog.MemoryLow(_log, usedBytes, usedBytes < _budget.TotalBytes / 16 * 15 ? _budget.QuotaBytes : _budget.TotalBytes,
-                status.Term, status.AppliedIndex);
+            NodeLog.MemoryLow(
+                _log,
+                usedBytes,
+                usedBytes < _budget.TotalBytes / 16 * 15 ? _budget.QuotaBytes : _budget.TotalBytes,
+                status.Term,
+                status.AppliedIndex
+            );
         }
         else
         {

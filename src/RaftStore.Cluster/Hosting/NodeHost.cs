@@ -26,10 +26,14 @@ internal enum NodePhase
     Stopping,
 }
 
-/// <summary>Starts and stops one node: data directory, bootstrap, peers, log, state machine, event loop. Thread-safe.</summary>
+/// <summary>
+/// Starts and stops one node: data directory, bootstrap, peers, log, state machine, event loop. Thread-safe.
+/// </summary>
 internal sealed class NodeHost : MemberHost, IAsyncDisposable
 {
-    /// <summary>How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.</summary>
+    /// <summary>
+    /// How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.
+    /// </summary>
     private static readonly TimeSpan DisposeLimit = TimeSpan.FromSeconds(1);
 
     private readonly Action<Exception> _onFatal;
@@ -58,7 +62,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private int _isRemoved;
 
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
-    /// <param name="onFatal">Called at most once, from any thread, when the node has failed and sends nothing more.</param>
+    /// <param name="onFatal">
+    /// Called at most once, from any thread, when the node has failed and sends nothing more.
+    /// </param>
     public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<Exception> onFatal)
         : base(settings, time: null)
     {
@@ -66,18 +72,44 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         _onFatal = onFatal;
         _log = loggers.CreateLogger<NodeHost>();
         _progress = new StartupProgress(_log);
-        _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
+        _self = new PeerIdentity(
+            ClusterId.None,
+            NodeId.None,
+            settings.Name,
+            settings.Advertise,
+            settings.PeerAdvertise
+        );
 
         ILogger security = loggers.CreateLogger("RaftStore.Security");
         ClientCertificates = settings.Tls is { } forClients
-            ? new TlsFiles(forClients, "clients", (next, current) => CertificateChecks.ForClients(next, current, settings), Supervisor, security) : null;
+            ? new TlsFiles(
+                forClients,
+                "clients",
+                (next, current) => CertificateChecks.ForClients(next, current, settings),
+                Supervisor,
+                security
+            )
+            : null;
         PeerCertificates = settings.PeerTls is { } forPeers
-            ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), Supervisor, security) : null;
+            ? new TlsFiles(
+                forPeers,
+                "nodes",
+                (next, _) => CertificateChecks.ForPeers(next, settings),
+                Supervisor,
+                security
+            )
+            : null;
 
         // Leave time for several keep-alives, even with a very short election timeout.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
-        _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
-            new PeerSockets(new PeerCounterCollector(), PeerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Peers"));
+        _network = new PeerNetwork(
+            limits with
+            {
+                SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs),
+            },
+            new PeerSockets(new PeerCounterCollector(), PeerCertificates) { TrustedNames = settings.TrustedPeers },
+            loggers.CreateLogger("RaftStore.Peers")
+        );
         if (settings.InjectsFaults)
         {
             ILogger faultLog = loggers.CreateLogger("RaftStore.Faults");
@@ -89,7 +121,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>The file system that holds the data directory.</summary>
     public IFileSystem Files { get; init; } = FileSystems.Default;
 
-    /// <summary>Controls process-wide behaviour, such as garbage collection. Null if the node is embedded in another program.</summary>
+    /// <summary>
+    /// Controls process-wide behaviour, such as garbage collection. Null if the node is embedded in another program.
+    /// </summary>
     public IProcessTuning? Tuning { get; init; }
 
     /// <summary>Receives the node's latencies. Set it before <see cref="StartAsync"/>.</summary>
@@ -98,15 +132,21 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>The bound address for peers, as host:port; empty before the start.</summary>
     public string PeerAddress { get; private set; } = "";
 
-    public NodePhase Phase => Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping : Running is not null ? NodePhase.Running : NodePhase.Forming;
+    public NodePhase Phase =>
+        Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping
+        : Running is not null ? NodePhase.Running
+        : NodePhase.Forming;
 
-    /// <summary>What the node is waiting for before it can start, in one sentence for the status and health endpoints.</summary>
-    public string PhaseDetail => Phase switch
-    {
-        NodePhase.Running => "",
-        NodePhase.Stopping => "the node is shutting down",
-        _ => WaitsFor ?? _progress.Detail,
-    };
+    /// <summary>
+    /// What the node is waiting for before it can start, in one sentence for the status and health endpoints.
+    /// </summary>
+    public string PhaseDetail =>
+        Phase switch
+        {
+            NodePhase.Running => "",
+            NodePhase.Stopping => "the node is shutting down",
+            _ => WaitsFor ?? _progress.Detail,
+        };
 
     /// <summary>What a node without a cluster is waiting for; null if the node is only loading its own data.</summary>
     public string? WaitsFor => Volatile.Read(ref _bootstrapper)?.Detail is { Length: > 0 } detail ? detail : null;
@@ -127,7 +167,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     internal TlsFiles? PeerCertificates { get; }
 
     /// <inheritdoc/>
-    public override IEnumerable<TlsFiles> Certificates => new[] { ClientCertificates, PeerCertificates }.OfType<TlsFiles>();
+    public override IEnumerable<TlsFiles> Certificates =>
+        new[] { ClientCertificates, PeerCertificates }.OfType<TlsFiles>();
 
     /// <inheritdoc/>
     public override ForeignNodes ForeignNodes => Volatile.Read(ref _foreignNodes)?.Found ?? ForeignNodes.None;
@@ -141,7 +182,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>Completes with the replica once the node has started.</summary>
     public Task<Replica> WaitUntilStartedAsync(CancellationToken cancel) => _started.Task.WaitAsync(cancel);
 
-    /// <summary>The members with their client addresses, as learned from handshakes; an unknown address is empty.</summary>
+    /// <summary>
+    /// The members with their client addresses, as learned from handshakes; an unknown address is empty.
+    /// </summary>
     public override Configuration? Members
     {
         get
@@ -154,7 +197,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             MembersView? view = Volatile.Read(ref _members);
             Configuration configuration = running.Replica.Status.Configuration;
             IReadOnlyDictionary<NodeId, string> addresses = running.Transport.Peers.ClientAddresses;
-            if (view is null || !ReferenceEquals(view.Configuration, configuration) || !ReferenceEquals(view.Addresses, addresses))
+            if (
+                view is null
+                || !ReferenceEquals(view.Configuration, configuration)
+                || !ReferenceEquals(view.Addresses, addresses)
+            )
             {
                 view = new MembersView(configuration, addresses);
                 Volatile.Write(ref _members, view);
@@ -164,8 +211,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    /// <summary>True if this read replica is stopping because it was removed while disconnected. The read replica can rejoin if a new <c>NodeHost</c> is
-    /// started on the same data directory.</summary>
+    /// <summary>
+    /// True if this read replica is stopping because it was removed while disconnected. The read replica can rejoin if
+    /// a new <c>NodeHost</c> is started on the same data directory.
+    /// </summary>
     public bool WantsToRejoin { get; private set; }
 
     /// <summary>Counters of the peer connections, for metrics.</summary>
@@ -175,31 +224,45 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     public IReadOnlyList<TimelineEvent> Events => Running?.Timeline.Events ?? [];
 
     /// <summary>The members that should be connected to this node, but are not.</summary>
-    public IEnumerable<Member> DisconnectedPeers => Running is { } running
-        ? running.Replica.Status.Configuration.Members
-            .Where(member => running.Transport.Self.ConnectsTo(member) && !running.Transport.HasConnectionFrom(member.Id))
-        : [];
+    public IEnumerable<Member> DisconnectedPeers =>
+        Running is { } running
+            ? running.Replica.Status.Configuration.Members.Where(member =>
+                running.Transport.Self.ConnectsTo(member) && !running.Transport.HasConnectionFrom(member.Id)
+            )
+            : [];
 
     /// <inheritdoc cref="DuplicateGuard.Recent"/>
     public IReadOnlyList<DuplicateProcess> DuplicatePeers => Running?.Transport.Duplicates.Recent ?? [];
 
-    /// <summary>The members that have told this node that their directories are refused as older copies, and have not connected since.</summary>
-    public IEnumerable<Member> OlderCopyPeers => Running is { } running
-        ? running.Replica.Status.Configuration.Members.Where(member => running.Transport.Duplicates.HasOlderCopy(member.Id))
-        : [];
+    /// <summary>
+    /// The members that have told this node that their directories are refused as older copies, and have not connected
+    /// since.
+    /// </summary>
+    public IEnumerable<Member> OlderCopyPeers =>
+        Running is { } running
+            ? running.Replica.Status.Configuration.Members.Where(member =>
+                running.Transport.Duplicates.HasOlderCopy(member.Id)
+            )
+            : [];
 
     /// <inheritdoc/>
     protected override StartedNode? Started => Running?.Started;
 
     private RunningNode? Running => Volatile.Read(ref _running);
 
-    /// <summary>Opens and locks the data directory and starts listening for peers. Forming or joining a cluster continues in the background.</summary>
+    /// <summary>
+    /// Opens and locks the data directory and starts listening for peers. Forming or joining a cluster continues in the
+    /// background.
+    /// </summary>
     /// <exception cref="DataDirectoryException">The directory cannot be used.</exception>
     /// <exception cref="StorageIoException">The disk refused an operation.</exception>
     /// <exception cref="IOException">The peer address cannot be bound.</exception>
     public Task StartAsync() => Offload.RunAsync(Start);
 
-    /// <summary>Sets the advertised URL to the bound URL if <c>--listen</c> specified port 0. Call this method before <see cref="StartAsync"/>.</summary>
+    /// <summary>
+    /// Sets the advertised URL to the bound URL if <c>--listen</c> specified port 0. Call this method before
+    /// <see cref="StartAsync"/>.
+    /// </summary>
     public void UseBoundUrl(string url)
     {
         if (ClientUrl.TryParse(_settings.Advertise, out ClientUrl advertised) && advertised.Endpoint.Port == 0)
@@ -223,8 +286,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
         PeerProbeResult.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
-    /// <summary>If this node is the leader, transfers leadership to another voter. The minimum election timeout limits how long the transfer may take. If the
-    /// transfer fails, the other voters hold an election. Calling this method again does not start a second transfer, but waits for the first.</summary>
+    /// <summary>
+    /// If this node is the leader, transfers leadership to another voter. The minimum election timeout limits how long
+    /// the transfer may take. If the transfer fails, the other voters hold an election. Calling this method again does
+    /// not start a second transfer, but waits for the first.
+    /// </summary>
     public Task TransferLeadershipAsync()
     {
         lock (_gate)
@@ -236,16 +302,25 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private async Task TransferOnceAsync()
     {
         Running?.Replica?.Drain();
-        if (Running is not { Replica: { } replica } || replica.Status is not { Role: RaftRole.Leader } status || status.Configuration.IsSoleVoter(status.Id))
+        if (
+            Running is not { Replica: { } replica }
+            || replica.Status is not { Role: RaftRole.Leader } status
+            || status.Configuration.IsSoleVoter(status.Id)
+        )
         {
             return;
         }
 
-        AdminOutcome outcome = await replica.TransferLeadershipAsync(NodeId.None, Clock.NowMs + _settings.MinElectionTimeoutMs).ConfigureAwait(false);
+        AdminOutcome outcome = await replica
+            .TransferLeadershipAsync(NodeId.None, Clock.NowMs + _settings.MinElectionTimeoutMs)
+            .ConfigureAwait(false);
         NodeLog.TransferredLeadership(_log, outcome.Result, outcome.Member);
     }
 
-    /// <summary>With <c>--leave-on-stop</c>, asks the leader to remove this node. The maximum election timeout limits how long this method waits.</summary>
+    /// <summary>
+    /// With <c>--leave-on-stop</c>, asks the leader to remove this node. The maximum election timeout limits how long
+    /// this method waits.
+    /// </summary>
     public async Task LeaveIfWantedAsync()
     {
         if (!_settings.LeavesOnStop || Replica is not { } replica || Volatile.Read(ref _isRemoved) != 0)
@@ -254,7 +329,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
 
         MemberRemoval removal = new(Id, Force: false);
-        AdminOutcome outcome = await replica.ChangeMembershipAsync(removal, Clock.NowMs + _settings.MaxElectionTimeoutMs).ConfigureAwait(false);
+        AdminOutcome outcome = await replica
+            .ChangeMembershipAsync(removal, Clock.NowMs + _settings.MaxElectionTimeoutMs)
+            .ConfigureAwait(false);
         if (outcome.Result == AdminResult.Done)
         {
             Removed("at its own request");
@@ -265,8 +342,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    /// <summary>Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Calling this method again waits for the shutdown that is
-    /// already in progress.</summary>
+    /// <summary>
+    /// Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Calling this method again
+    /// waits for the shutdown that is already in progress.
+    /// </summary>
     public Task StopAsync(TimeSpan limit)
     {
         lock (_gate)
@@ -281,26 +360,54 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <inheritdoc/>
     protected override void LogFailure(Job job, Exception failure) => NodeLog.JobFailed(_log, job.Name, failure);
 
-    /// <summary>The callbacks belong to connections, or to an embedding program. All of them run, even if one throws.</summary>
+    /// <summary>
+    /// The callbacks belong to connections, or to an embedding program. All of them run, even if one throws.
+    /// </summary>
     private void Cancel(CancellationTokenSource source) => Supervisor.TryRun(Job.Callback, source.Cancel);
 
     private void Start()
     {
-        Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(initialMember => (initialMember.Name, initialMember.PeerAddress)));
-        NodeLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen,
+        Configuration initialMembers = InitialCluster.Create(
+            _settings.InitialMembers.Select(initialMember => (initialMember.Name, initialMember.PeerAddress))
+        );
+        NodeLog.Starting(
+            _log,
+            _settings.Name,
+            _settings.DataPath,
+            _settings.PeerListen,
             _settings.Discover is { } target ? $"other nodes at {target}"
                 : !_settings.Join.IsEmpty ? $"joining at {string.Join(',', _settings.Join)}"
-                : $"initial members {string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}");
+                : $"initial members {string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}"
+        );
         try
         {
             _directory = DataDirectory.Open(Files, _settings.DataPath, keys: LoadDataKeys());
             OldKeys = _settings.DataKeyFile is null ? null : new OldKeyFinder(_directory);
             NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
-            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, Supervisor, _settings.JoinTokenFile);
-            Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, environment, _log, formed => Run(formed, environment));
+            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(
+                _network,
+                Supervisor,
+                _settings.JoinTokenFile
+            );
+            Bootstrapper bootstrapper = new(
+                _settings,
+                _directory,
+                identity,
+                initialMembers,
+                environment,
+                _log,
+                formed => Run(formed, environment)
+            );
             Volatile.Write(ref _bootstrapper, bootstrapper);
-            _listener = new PeerListener(_settings.PeerListen, bootstrapper.Acceptor, _network.Limits, _network.Sockets, Supervisor, _network.Log);
+            _listener = new PeerListener(
+                _settings.PeerListen,
+                bootstrapper.Acceptor,
+                _network.Limits,
+                _network.Sockets,
+                Supervisor,
+                _network.Log
+            );
             PeerAddress = _listener.Address;
             if (isFormed)
             {
@@ -345,9 +452,12 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
         if (identity.Name != _settings.Name)
         {
-            throw new DataDirectoryException(directory.Path, -1,
+            throw new DataDirectoryException(
+                directory.Path,
+                -1,
                 $"it belongs to node {identity.Name} of cluster {identity.Cluster}, not to {_settings.Name}: use --name {identity.Name}, or "
-                + "another directory");
+                    + "another directory"
+            );
         }
 
         if (directory.IsOlderCopy)
@@ -358,8 +468,12 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         OlderCopyGuard.Check(directory, _settings);
         if (_settings.IsReadReplica && !identity.IsReadReplica)
         {
-            throw new DataDirectoryException(directory.Path, -1, $"{identity.Name} did not join as a read replica, and cannot become one",
-                $"Leave out --read-replica. Or run kvctl member remove {identity.Name}, and start the node with an empty directory");
+            throw new DataDirectoryException(
+                directory.Path,
+                -1,
+                $"{identity.Name} did not join as a read replica, and cannot become one",
+                $"Leave out --read-replica. Or run kvctl member remove {identity.Name}, and start the node with an empty directory"
+            );
         }
 
         if (identity.IsReadReplica && !_settings.IsReadReplica)
@@ -367,8 +481,17 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             NodeLog.StaysReadReplica(_log);
         }
 
-        if (_settings.AreInitialMembersGiven && identity.State == BootstrapPhase.Formed
-            && InitialCluster.DescribeDifference(identity.InitialMembers, initialMembers, "the data directory", "--cluster") is { } difference)
+        if (
+            _settings.AreInitialMembersGiven
+            && identity.State == BootstrapPhase.Formed
+            && InitialCluster.DescribeDifference(
+                identity.InitialMembers,
+                initialMembers,
+                "the data directory",
+                "--cluster"
+            )
+                is { } difference
+        )
         {
             NodeLog.ListDiffers(_log, difference);
         }
@@ -388,8 +511,16 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             RunningNode running;
             try
             {
-                running = RunningNode.Start(_settings, Files, _directory!, identity, _bootstrapper!.AddressesToTry,
-                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer, Supervisor), _progress, Removed);
+                running = RunningNode.Start(
+                    _settings,
+                    Files,
+                    _directory!,
+                    identity,
+                    _bootstrapper!.AddressesToTry,
+                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer, Supervisor),
+                    _progress,
+                    Removed
+                );
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
             {
@@ -397,7 +528,14 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             }
 
             PeerTransport transport = running.Transport;
-            ForeignNodeFinder finder = new(_settings, transport.Self, () => transport.Members, transport.HasConnectionFrom, environment, _log);
+            ForeignNodeFinder finder = new(
+                _settings,
+                transport.Self,
+                () => transport.Members,
+                transport.HasConnectionFrom,
+                environment,
+                _log
+            );
             Volatile.Write(ref _foreignNodes, finder);
             environment.Start(Job.Discovery, () => finder.RunAsync(Stopping));
 
@@ -422,8 +560,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
         if (_settings.IsReadReplica)
         {
-            // Do not rejoin if an operator removed this read replica. The leader automatically removes only disconnected read replicas. A replica that received
-            // its own removal entry was connected, so an operator must have removed it.
+            // Do not rejoin if an operator removed this read replica. The leader automatically removes only
+            // disconnected read replicas. A replica that received its own removal entry was connected, so an operator
+            // must have removed it.
             WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
             NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
         }
@@ -443,14 +582,17 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             return;
         }
 
-        Exception failure = OlderCopyGuard.Shows(exception) ? OlderCopyGuard.Refuse(_directory!, _settings, exception) : exception;
+        Exception failure = OlderCopyGuard.Shows(exception)
+            ? OlderCopyGuard.Refuse(_directory!, _settings, exception)
+            : exception;
         try
         {
             Cancel(_failed);
             _listener?.Dispose();
             Running?.Halt();
 
-            // Log a stack trace only for bugs. A storage error's message tells the operator what to do, and a stack trace would distract from it.
+            // Log a stack trace only for bugs. A storage error's message tells the operator what to do, and a stack
+            // trace would distract from it.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
             if (exception is LostEntriesException && _directory?.Identity is { } identity)
             {
@@ -465,14 +607,25 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         _onFatal(failure);
     }
 
-    /// <summary>Tells the members why this node is down, so that <c>kvctl doctor</c> can say it. A refused log is not read, so before the node runs, only the
-    /// initial members and those in <c>--cluster</c> are known.</summary>
+    /// <summary>
+    /// Tells the members why this node is down, so that <c>kvctl doctor</c> can say it. A refused log is not read, so
+    /// before the node runs, only the initial members and those in <c>--cluster</c> are known.
+    /// </summary>
     private void ReportOlderCopy(NodeIdentity identity)
     {
-        PeerIdentity self = _self with { Cluster = identity.Cluster, Id = identity.Node, Incarnation = _network.Incarnation, HasOlderCopy = true };
-        IEnumerable<Member> others = (Replica?.Status.Configuration ?? identity.InitialMembers).Voters
-            .Concat(_settings.InitialMembers.Select(listed => new Member(NodeId.None, listed.Name, listed.PeerAddress, "")))
-            .Where(member => member.Name != identity.Name).DistinctBy(member => (member.Name, member.PeerAddress));
+        PeerIdentity self = _self with
+        {
+            Cluster = identity.Cluster,
+            Id = identity.Node,
+            Incarnation = _network.Incarnation,
+            HasOlderCopy = true,
+        };
+        IEnumerable<Member> others = (Replica?.Status.Configuration ?? identity.InitialMembers)
+            .Voters.Concat(
+                _settings.InitialMembers.Select(listed => new Member(NodeId.None, listed.Name, listed.PeerAddress, ""))
+            )
+            .Where(member => member.Name != identity.Name)
+            .DistinctBy(member => (member.Name, member.PeerAddress));
         ProbeClient.TellAll(self, others, _network.Limits.ConnectTimeoutMs, _network.Sockets);
     }
 
@@ -493,16 +646,23 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             }
             catch (StorageIoException hanging)
             {
-                // A thread is still blocked on disk I/O, so do not close the log or the data directory. Closing the log could block on the same disk. The
-                // directory must stay locked in case the blocked thread resumes writing.
+                // A thread is still blocked on disk I/O, so do not close the log or the data directory. Closing the log
+                // could block on the same disk. The directory must stay locked in case the blocked thread resumes
+                // writing.
                 Fail(hanging);
                 return;
             }
 
             if (Running is not null && _directory!.Guard().Loss is { } loss)
             {
-                Fail(new DataDirectoryException(loss.Path, -1, $"the node has stopped while its files were missing: {loss.Obstacle}",
-                    "Start it again only with its own directory back in place. See 'Files have vanished' in docs/troubleshooting.md"));
+                Fail(
+                    new DataDirectoryException(
+                        loss.Path,
+                        -1,
+                        $"the node has stopped while its files were missing: {loss.Obstacle}",
+                        "Start it again only with its own directory back in place. See 'Files have vanished' in docs/troubleshooting.md"
+                    )
+                );
             }
 
             Close();
@@ -538,10 +698,18 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
     }
 
-    /// <summary>The configuration with client addresses filled in. A new instance is built whenever the configuration or a client address changes.</summary>
+    /// <summary>
+    /// The configuration with client addresses filled in. A new instance is built whenever the configuration or a
+    /// client address changes.
+    /// </summary>
     private sealed record MembersView(Configuration Configuration, IReadOnlyDictionary<NodeId, string> Addresses)
     {
         public Configuration Members { get; } =
-            Configuration.Map(member => member with { ClientAddress = Addresses.GetValueOrDefault(member.Id, member.ClientAddress) });
+            Configuration.Map(member =>
+                member with
+                {
+                    ClientAddress = Addresses.GetValueOrDefault(member.Id, member.ClientAddress),
+                }
+            );
     }
 }

@@ -3,8 +3,10 @@ using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Tells an operator whether a change of the data key is complete. It reads the disk only when it is asked, and never again once the old keys are
-/// gone. Thread-safe.</summary>
+/// <summary>
+/// Tells an operator whether a change of the data key is complete. It reads the disk only when it is asked, and never
+/// again once the old keys are gone. Thread-safe.
+/// </summary>
 internal sealed class OldKeyFinder(DataDirectory directory)
 {
     private readonly Lock _gate = new();
@@ -13,7 +15,10 @@ internal sealed class OldKeyFinder(DataDirectory directory)
     /// <summary>The key that encrypts new data.</summary>
     public DataKeyId Current => directory.Keys.Current;
 
-    /// <summary>Runs <see cref="DataDirectory.FindOldKeys"/> on another thread, because a node must report its status even if its disk hangs.</summary>
+    /// <summary>
+    /// Runs <see cref="DataDirectory.FindOldKeys"/> on another thread, because a node must report its status even if
+    /// its disk hangs.
+    /// </summary>
     /// <returns>Null if the disk has failed, or has not responded in time.</returns>
     public async Task<DataKeyId[]?> FindAsync(TimeSpan timeout)
     {

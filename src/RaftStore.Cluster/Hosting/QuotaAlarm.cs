@@ -4,8 +4,11 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs when the store is nearly full, before puts are refused. To avoid repeated warnings, the threshold for clearing the alarm is lower than the
-/// threshold for raising it. It also logs that history was compacted, or that logins ended, for lack of space. Not thread-safe.</summary>
+/// <summary>
+/// Logs when the store is nearly full, before puts are refused. To avoid repeated warnings, the threshold for clearing
+/// the alarm is lower than the threshold for raising it. It also logs that history was compacted, or that logins ended,
+/// for lack of space. Not thread-safe.
+/// </summary>
 /// <param name="ownBytes">The node's own quota; 0 for none.</param>
 internal sealed class QuotaAlarm(ILogger log, long ownBytes)
 {
@@ -29,7 +32,12 @@ internal sealed class QuotaAlarm(ILogger log, long ownBytes)
         LoginEvictions logins = view.Table<LoginsView>().Evictions;
         if (logins.Count > _evictedLogins && _loginEvictions.TryPass(view.ClusterTimeMs, out _))
         {
-            NodeLog.LoginEvicted(log, view.Table<AuthView>().Find(logins.Account)?.Name, logins.Logins, view.AppliedIndex);
+            NodeLog.LoginEvicted(
+                log,
+                view.Table<AuthView>().Find(logins.Account)?.Name,
+                logins.Logins,
+                view.AppliedIndex
+            );
         }
 
         _evictedLogins = logins.Count;

@@ -23,6 +23,8 @@ internal readonly record struct QuotaUsage(long UsedBytes, long LimitBytes, bool
         QuotaUsage cluster = new(view.LiveBytes, view.Limits.EffectiveQuotaBytes, view.Limits.IsReadOnly);
 
         // As in etcd, history counts towards the node's quota.
-        return ownBytes > 0 && ownBytes - view.UsedBytes < cluster.LimitBytes - cluster.UsedBytes ? new(view.UsedBytes, ownBytes, cluster.IsReadOnly) : cluster;
+        return ownBytes > 0 && ownBytes - view.UsedBytes < cluster.LimitBytes - cluster.UsedBytes
+            ? new(view.UsedBytes, ownBytes, cluster.IsReadOnly)
+            : cluster;
     }
 }

@@ -8,11 +8,15 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>What the services need from a node: its replica, its clock and its memory budget. <see cref="NodeHost"/> provides them on a real machine, and the
-/// simulator on a simulated one. Thread-safe.</summary>
+/// <summary>
+/// What the services need from a node: its replica, its clock and its memory budget. <see cref="NodeHost"/> provides
+/// them on a real machine, and the simulator on a simulated one. Thread-safe.
+/// </summary>
 internal abstract class ReplicaHost
 {
-    /// <summary>The running waits for the loss of the leader, by their duration. Each caller uses one fixed duration.</summary>
+    /// <summary>
+    /// The running waits for the loss of the leader, by their duration. Each caller uses one fixed duration.
+    /// </summary>
     private readonly Dictionary<int, Task> _leaderLosses = [];
 
     private readonly int _electionTimeoutMs;
@@ -38,13 +42,18 @@ internal abstract class ReplicaHost
     /// <summary>This machine's time of day, in milliseconds since 1970. It may be wrong, and it may step.</summary>
     public long UnixTimeMs => Time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>The time by which credentials expire, in milliseconds since 1970: the leader's last report, plus the monotonic time since.</summary>
+    /// <summary>
+    /// The time by which credentials expire, in milliseconds since 1970: the leader's last report, plus the monotonic
+    /// time since.
+    /// </summary>
     public long LeaderTimeMs => Clock.NowMs + (Replica?.LeaderTimeOffsetMs ?? 0);
 
     /// <summary>How the node's memory is divided.</summary>
     public MemoryBudget Budget { get; }
 
-    /// <summary>Cancelled when the server begins to shut down. Requests may still be in progress when this token is cancelled.</summary>
+    /// <summary>
+    /// Cancelled when the server begins to shut down. Requests may still be in progress when this token is cancelled.
+    /// </summary>
     public abstract CancellationToken Stopping { get; }
 
     /// <summary>The number of processors that the node may use.</summary>
@@ -75,20 +84,39 @@ internal abstract class ReplicaHost
     /// <summary>True if this node is a read replica; false before the node has started.</summary>
     public bool IsReadReplica => Started is { Identity.IsReadReplica: true };
 
-    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. Until a new read replica has applied that entry, it must
-    /// not serve clients: its state may even lack the cluster's users.</summary>
-    public bool IsNewReadReplica => Started is { Identity: { IsReadReplica: true } identity } started
-        && started.Replica.Status.AppliedConfiguration is var applied && (ReferenceEquals(applied, identity.InitialMembers) || applied.NextId <= identity.Node);
+    /// <summary>
+    /// True if this read replica has not yet applied the entry that added it to the cluster. Until a new read replica
+    /// has applied that entry, it must not serve clients: its state may even lack the cluster's users.
+    /// </summary>
+    public bool IsNewReadReplica =>
+        Started is { Identity: { IsReadReplica: true } identity } started
+        && started.Replica.Status.AppliedConfiguration is var applied
+        && (ReferenceEquals(applied, identity.InitialMembers) || applied.NextId <= identity.Node);
 
-    /// <summary>True if this node has found no leader within an election timeout. A voter then campaigns. A read replica never does, so its time since the
-    /// start counts. A new read replica is left out, because it does not have the cluster's state yet.</summary>
-    public bool IsCutOff => Started is { Replica.Status: var status } started && (status.Role is RaftRole.PreCandidate or RaftRole.Candidate
-        || (IsReadReplica && !IsNewReadReplica && status.Leader.IsNone && Clock.NowMs - started.StartedMs >= _electionTimeoutMs));
+    /// <summary>
+    /// True if this node has found no leader within an election timeout. A voter then campaigns. A read replica never
+    /// does, so its time since the start counts. A new read replica is left out, because it does not have the cluster's
+    /// state yet.
+    /// </summary>
+    public bool IsCutOff =>
+        Started is { Replica.Status: var status } started
+        && (
+            status.Role is RaftRole.PreCandidate or RaftRole.Candidate
+            || (
+                IsReadReplica
+                && !IsNewReadReplica
+                && status.Leader.IsNone
+                && Clock.NowMs - started.StartedMs >= _electionTimeoutMs
+            )
+        );
 
     /// <summary>The node; null until it has started.</summary>
     protected abstract StartedNode? Started { get; }
 
-    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Only the first fatal error is handled.</summary>
+    /// <summary>
+    /// Halts the node after a fatal error: from now on it applies nothing and sends nothing. Only the first fatal error
+    /// is handled.
+    /// </summary>
     public abstract void Fail(Exception exception);
 
     /// <summary>Fills a span with bytes that nobody can guess.</summary>
@@ -99,14 +127,19 @@ internal abstract class ReplicaHost
     public Task DelayAsync(int delayMs, CancellationToken cancellationToken = default) =>
         Task.Delay(TimeSpan.FromMilliseconds(delayMs), Time, cancellationToken);
 
-    /// <summary>Completes when there has been no leader for the given time, or when the server begins to stop. All callers share one wait, because Kubernetes
-    /// alone opens about a hundred streams. Use this method only after the node has started.</summary>
+    /// <summary>
+    /// Completes when there has been no leader for the given time, or when the server begins to stop. All callers share
+    /// one wait, because Kubernetes alone opens about a hundred streams. Use this method only after the node has
+    /// started.
+    /// </summary>
     public Task WhenLeaderIsLostAsync(int durationMs)
     {
         lock (_leaderLosses)
         {
-            return _leaderLosses[durationMs] =
-                _leaderLosses.GetValueOrDefault(durationMs) is { IsCompleted: false } running ? running : WaitForLeaderLossAsync(durationMs);
+            return _leaderLosses[durationMs] = _leaderLosses.GetValueOrDefault(durationMs)
+                is { IsCompleted: false } running
+                ? running
+                : WaitForLeaderLossAsync(durationMs);
         }
     }
 
@@ -116,10 +149,19 @@ internal abstract class ReplicaHost
     private async Task WaitForLeaderLossAsync(int durationMs)
     {
         Replica replica = StartedReplica;
-        for (bool hasLeader = true; hasLeader;)
+        for (bool hasLeader = true; hasLeader; )
         {
-            hasLeader = await replica.WaitUntilAsync(() => replica.Status.Leader.IsNone, isBackground: true, cancellationToken: Stopping)
-                && await replica.WaitUntilAsync(() => !replica.Status.Leader.IsNone, durationMs, cancellationToken: Stopping);
+            hasLeader =
+                await replica.WaitUntilAsync(
+                    () => replica.Status.Leader.IsNone,
+                    isBackground: true,
+                    cancellationToken: Stopping
+                )
+                && await replica.WaitUntilAsync(
+                    () => !replica.Status.Leader.IsNone,
+                    durationMs,
+                    cancellationToken: Stopping
+                );
         }
     }
 }

@@ -20,8 +20,10 @@ internal sealed class RunningNode : IDisposable
     /// <summary>ETIMEDOUT.</summary>
     private const int TimedOutErrno = 110;
 
-    /// <summary>How much of the replayed log stays in memory, for followers that are slightly behind. Other followers are served from the disk. Keeping more
-    /// would slow down the replay, because the garbage collector would copy every batch.</summary>
+    /// <summary>
+    /// How much of the replayed log stays in memory, for followers that are slightly behind. Other followers are served
+    /// from the disk. Keeping more would slow down the replay, because the garbage collector would copy every batch.
+    /// </summary>
     private const long ReplayedLogCacheBytes = 512 << 10;
 
     private readonly NodeRuntime _runtime;
@@ -31,15 +33,29 @@ internal sealed class RunningNode : IDisposable
     private readonly FaultInjector? _faults;
     private readonly string _directory;
 
-    private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, NodeDependencies dependencies,
-        ServerSettings settings, Action<string> onRemoved)
+    private RunningNode(
+        NodeIdentity identity,
+        Replica replica,
+        PeerTransport transport,
+        NodeRuntime runtime,
+        WriteAheadLog log,
+        NodeDependencies dependencies,
+        ServerSettings settings,
+        Action<string> onRemoved
+    )
     {
         Started = new StartedNode(identity, replica, dependencies.Clock.NowMs);
         Transport = transport;
         _runtime = runtime;
         _log = log;
         _statusLogger = new StatusLogger(replica, transport.NameOf, settings, dependencies.Log, onRemoved);
-        _memory = new MemoryMonitor(replica, dependencies.Budget, dependencies.Tuning, dependencies.Supervisor, dependencies.Log);
+        _memory = new MemoryMonitor(
+            replica,
+            dependencies.Budget,
+            dependencies.Tuning,
+            dependencies.Supervisor,
+            dependencies.Log
+        );
         _faults = dependencies.Faults;
         _directory = settings.DataPath;
     }
@@ -56,40 +72,97 @@ internal sealed class RunningNode : IDisposable
     /// <summary>Recovers the node from disk and starts its threads.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
-    /// <param name="addressesOf">Returns the addresses to try for a member. Called before every connection attempt.</param>
+    /// <param name="addressesOf">
+    /// Returns the addresses to try for a member. Called before every connection attempt.
+    /// </param>
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
-    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal. The argument says how the node learned of the
-    /// removal.</param>
+    /// <param name="onRemoved">
+    /// Called, possibly repeatedly, when this node learns of its removal. The argument says how the node learned of the
+    /// removal.
+    /// </param>
     /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
     public static RunningNode Start(
-        ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<Member, IReadOnlyList<string>> addressesOf,
-        NodeDependencies dependencies, StartupProgress progress, Action<string> onRemoved)
+        ServerSettings settings,
+        IFileSystem files,
+        DataDirectory directory,
+        NodeIdentity identity,
+        Func<Member, IReadOnlyList<string>> addressesOf,
+        NodeDependencies dependencies,
+        StartupProgress progress,
+        Action<string> onRemoved
+    )
     {
         Stopwatch watch = Stopwatch.StartNew();
-        (PeerNetwork network, NodeClock clock, ActiveClientCounter clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _, _) = dependencies;
+        (
+            PeerNetwork network,
+            NodeClock clock,
+            ActiveClientCounter clients,
+            FaultInjector? faults,
+            ILogger log,
+            MemoryBudget budget,
+            _,
+            _,
+            _
+        ) = dependencies;
         Supervisor supervisor = dependencies.Supervisor;
-        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
-            NowMicroseconds, progress.Take, ReplayedLogCacheBytes);
+        RecoveredNode recovered = NodeRecovery.Recover(
+            files,
+            directory,
+            identity,
+            new WalOptions { MaxRetainedBytes = settings.KeptLogBytes },
+            clock.NowMs,
+            NowMicroseconds,
+            progress.Take,
+            ReplayedLogCacheBytes
+        );
         try
         {
             LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
             Configuration members = recovered.Start.Initial.Configuration;
-            PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, settings.Advertise, settings.PeerAdvertise, identity.IsReadReplica)
+            PeerIdentity self = new(
+                identity.Cluster,
+                identity.Node,
+                identity.Name,
+                settings.Advertise,
+                settings.PeerAdvertise,
+                identity.IsReadReplica
+            )
             {
                 Incarnation = network.Incarnation,
             };
             Replica? started = null;
-            PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
-                addressesOf, network.Limits, network.Sockets, supervisor, network.Log);
+            PeerTransport transport = new(
+                self,
+                () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
+                addressesOf,
+                network.Limits,
+                network.Sockets,
+                supervisor,
+                network.Log
+            );
             NodeOptions options = MakeOptions(settings, directory.Identity!, budget, clock, dependencies.Observer);
             Replica replica = new(options, recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
             NodeRuntime runtime = new(replica, recovered.Start.Log, supervisor, clock, clients, dependencies.Tuning);
             faults?.Drive(runtime);
-            RunningNode running = new(identity, replica, transport, runtime, recovered.Log, dependencies, settings, onRemoved);
+            RunningNode running = new(
+                identity,
+                replica,
+                transport,
+                runtime,
+                recovered.Log,
+                dependencies,
+                settings,
+                onRemoved
+            );
             runtime.Start();
-            PeerCallbacks callbacks = new(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved)
+            PeerCallbacks callbacks = new(
+                faults?.Before(replica.Receive) ?? replica.Receive,
+                replica.PeerConnected,
+                replica.PeerLost,
+                onRemoved
+            )
             {
                 Disconnected = replica.PeerDisconnected,
                 Down = replica.PeerDown,
@@ -97,10 +170,22 @@ internal sealed class RunningNode : IDisposable
             };
             transport.Start(callbacks, replica.Status.Configuration);
             supervisor.Start(Job.StatusLog, () => Offload.RunAsync(running._statusLogger.RunAsync));
-            AddressPublisher addresses = new(replica, clock, self,
-                (address, timeoutMs) => PeerProbeResult.AskAsync(self, address, timeoutMs, network.Sockets), log);
+            AddressPublisher addresses = new(
+                replica,
+                clock,
+                self,
+                (address, timeoutMs) => PeerProbeResult.AskAsync(self, address, timeoutMs, network.Sockets),
+                log
+            );
             supervisor.Start(Job.AddressUpdate, () => Offload.RunAsync(addresses.RunAsync));
-            NodeLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
+            NodeLog.Running(
+                log,
+                identity.Name,
+                identity.Node,
+                identity.Cluster,
+                recovered.Found.HardState.Term,
+                LastIndexOf(recovered.Found)
+            );
             return running;
         }
         catch
@@ -110,18 +195,31 @@ internal sealed class RunningNode : IDisposable
         }
     }
 
-    /// <summary>Refuses new requests, waits up to <paramref name="limit"/> for pending requests, syncs, and stops every thread.</summary>
-    /// <exception cref="StorageIoException">A thread is still blocked on disk I/O, so the last log entries have not been synced.</exception>
+    /// <summary>
+    /// Refuses new requests, waits up to <paramref name="limit"/> for pending requests, syncs, and stops every thread.
+    /// </summary>
+    /// <exception cref="StorageIoException">
+    /// A thread is still blocked on disk I/O, so the last log entries have not been synced.
+    /// </exception>
     public void Stop(TimeSpan limit)
     {
         Replica.BeginShutdown();
         if (!_runtime.Stop((int)Math.Clamp(limit.TotalMilliseconds, 0, int.MaxValue)))
         {
-            throw new StorageIoException("fdatasync", _directory, -1, TimedOutErrno, "the disk hangs, and the node was told to stop");
+            throw new StorageIoException(
+                "fdatasync",
+                _directory,
+                -1,
+                TimedOutErrno,
+                "the disk hangs, and the node was told to stop"
+            );
         }
     }
 
-    /// <summary>Stops the node's threads and closes its connections after a fatal error. Does not block, so any thread may call this method.</summary>
+    /// <summary>
+    /// Stops the node's threads and closes its connections after a fatal error. Does not block, so any thread may call
+    /// this method.
+    /// </summary>
     public void Halt()
     {
         _runtime.Halt();
@@ -138,7 +236,13 @@ internal sealed class RunningNode : IDisposable
         _log.Dispose();
     }
 
-    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget, NodeClock clock, INodeObserver? observer)
+    private static NodeOptions MakeOptions(
+        ServerSettings settings,
+        NodeIdentity identity,
+        MemoryBudget budget,
+        NodeClock clock,
+        INodeObserver? observer
+    )
     {
         return new NodeOptions
         {
@@ -172,15 +276,25 @@ internal sealed class RunningNode : IDisposable
         RecoveredLog found = recovered.Found;
         long lastIndex = LastIndexOf(found);
         long snapshotIndex = recovered.Start.Snapshots.Latest?.Metadata.LastIncluded.Index ?? 0;
-        NodeLog.Recovered(log, identity.Cluster, identity.Name, identity.Node, snapshotIndex, lastIndex, recovered.Start.Initial.Applied.Index,
-            found.HardState.Term, elapsedMs);
+        NodeLog.Recovered(
+            log,
+            identity.Cluster,
+            identity.Name,
+            identity.Node,
+            snapshotIndex,
+            lastIndex,
+            recovered.Start.Initial.Applied.Index,
+            found.HardState.Term,
+            elapsedMs
+        );
         if (found.TornBytes > 0)
         {
             NodeLog.TornTail(log, found.TornBytes, lastIndex, found.HardState.Term);
         }
     }
 
-    private static long LastIndexOf(RecoveredLog found) => found.Batches.Count == 0 ? found.Base.Index : found.Batches[^1].LastIndex;
+    private static long LastIndexOf(RecoveredLog found) =>
+        found.Batches.Count == 0 ? found.Base.Index : found.Batches[^1].LastIndex;
 
     private static long NowMicroseconds() => Stopwatch.GetTimestamp() / (Stopwatch.Frequency / 1_000_000);
 }
@@ -190,5 +304,13 @@ internal sealed class RunningNode : IDisposable
 /// <param name="Faults">The fault injector, or null if it is off.</param>
 /// <param name="Log">The node's own log.</param>
 internal sealed record NodeDependencies(
-    PeerNetwork Network, NodeClock Clock, ActiveClientCounter Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget, IProcessTuning? Tuning,
-    INodeObserver? Observer, Supervisor Supervisor);
+    PeerNetwork Network,
+    NodeClock Clock,
+    ActiveClientCounter Clients,
+    FaultInjector? Faults,
+    ILogger Log,
+    MemoryBudget Budget,
+    IProcessTuning? Tuning,
+    INodeObserver? Observer,
+    Supervisor Supervisor
+);

@@ -2,8 +2,10 @@ using RaftStore.Node.Recovery;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Reports how much data a starting node has read from disk, since startup can take minutes. Progress is logged every few seconds, and is always
-/// available in the node's status.</summary>
+/// <summary>
+/// Reports how much data a starting node has read from disk, since startup can take minutes. Progress is logged every
+/// few seconds, and is always available in the node's status.
+/// </summary>
 internal sealed class StartupProgress(ILogger log)
 {
     /// <summary>Time between two log lines. A startup that is faster than this logs no progress.</summary>
@@ -14,7 +16,8 @@ internal sealed class StartupProgress(ILogger log)
     private volatile bool _isAbandoned;
 
     /// <summary>The progress in one sentence.</summary>
-    public string Detail => Volatile.Read(ref _last) is { } last ? $"the node is starting: {Describe(last)}" : "the node is starting";
+    public string Detail =>
+        Volatile.Read(ref _last) is { } last ? $"the node is starting: {Describe(last)}" : "the node is starting";
 
     public bool IsAbandoned => _isAbandoned;
 
@@ -39,10 +42,12 @@ internal sealed class StartupProgress(ILogger log)
         }
     }
 
-    private static string Describe(RecoveryProgress progress) => progress.Stage switch
-    {
-        RecoveryStage.Snapshot => $"it has loaded {progress.Done >> 20} of {progress.Total >> 20} MiB of its snapshot",
-        RecoveryStage.Log => $"it has read {progress.Done} of {progress.Total} segments of its log",
-        _ => throw new NotSupportedException($"Unknown stage {progress.Stage}."),
-    };
+    private static string Describe(RecoveryProgress progress) =>
+        progress.Stage switch
+        {
+            RecoveryStage.Snapshot =>
+                $"it has loaded {progress.Done >> 20} of {progress.Total >> 20} MiB of its snapshot",
+            RecoveryStage.Log => $"it has read {progress.Done} of {progress.Total} segments of its log",
+            _ => throw new NotSupportedException($"Unknown stage {progress.Stage}."),
+        };
 }

@@ -7,8 +7,10 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs changes of the node's status. The logger runs on the thread pool, so that the event loop never waits for a log line. It may miss a brief role
-/// change, but the new term is always logged.</summary>
+/// <summary>
+/// Logs changes of the node's status. The logger runs on the thread pool, so that the event loop never waits for a log
+/// line. It may miss a brief role change, but the new term is always logged.
+/// </summary>
 internal sealed class StatusLogger
 {
     /// <summary>How often to check again while a message is being held back, in milliseconds.</summary>
@@ -28,10 +30,21 @@ internal sealed class StatusLogger
     private RulesVersion _rules;
 
     /// <summary>Logs the status that the node starts with.</summary>
-    /// <param name="nameOf">Looks up the name of a connected peer; returns null if the name is unknown. A new leader may not be in this node's configuration
-    /// yet.</param>
-    /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument says how the node learned of the removal.</param>
-    public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
+    /// <param name="nameOf">
+    /// Looks up the name of a connected peer; returns null if the name is unknown. A new leader may not be in this
+    /// node's configuration yet.
+    /// </param>
+    /// <param name="onRemoved">
+    /// Called when this node learns of its removal from the cluster; the argument says how the node learned of the
+    /// removal.
+    /// </param>
+    public StatusLogger(
+        Replica replica,
+        Func<NodeId, string?> nameOf,
+        ServerSettings settings,
+        ILogger log,
+        Action<string> onRemoved
+    )
     {
         _replica = replica;
         _nameOf = nameOf;
@@ -47,7 +60,14 @@ internal sealed class StatusLogger
         _leaderChanges = new LeaderChangeFilter(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)
         {
-            NodeLog.StillDiverged(log, divergence.Index, divergence.OwnHash, divergence.OtherHash, _seen.Term, _seen.AppliedIndex);
+            NodeLog.StillDiverged(
+                log,
+                divergence.Index,
+                divergence.OwnHash,
+                divergence.OtherHash,
+                _seen.Term,
+                _seen.AppliedIndex
+            );
         }
 
         if (_seen.IsRemoved)
@@ -90,7 +110,10 @@ internal sealed class StatusLogger
         if (_replica.View is { } view)
         {
             _quota.Check(view);
-            if (_seen.DiskCompactedRevision != before.DiskCompactedRevision && _diskCompactions.TryPass(view.ClusterTimeMs, out _))
+            if (
+                _seen.DiskCompactedRevision != before.DiskCompactedRevision
+                && _diskCompactions.TryPass(view.ClusterTimeMs, out _)
+            )
             {
                 NodeLog.CompactedForDisk(_log, _seen.DiskCompactedRevision, view.AppliedIndex);
             }
@@ -107,14 +130,19 @@ internal sealed class StatusLogger
 
     private void NoteChanges(NodeStatus before, NodeStatus now)
     {
-        if (now.LastTransfer is { Reason: StepDownReason.SlowLinks } slow && !ReferenceEquals(slow, before.LastTransfer))
+        if (
+            now.LastTransfer is { Reason: StepDownReason.SlowLinks } slow
+            && !ReferenceEquals(slow, before.LastTransfer)
+        )
         {
             string target = now.Configuration.Find(slow.Target)?.Name ?? slow.Target.ToString();
             NodeLog.SlowLinks(_log, slow.RoundTripMs, target, slow.TargetRoundTripMs, now.Term, now.AppliedIndex);
         }
 
-        if (before is { Role: RaftRole.Leader, IsCommitStalled: false }
-            && (now.Role == RaftRole.Leader ? now.IsCommitStalled : now.StepDownReason == StepDownReason.Stalled))
+        if (
+            before is { Role: RaftRole.Leader, IsCommitStalled: false }
+            && (now.Role == RaftRole.Leader ? now.IsCommitStalled : now.StepDownReason == StepDownReason.Stalled)
+        )
         {
             NodeLog.CommitStalled(_log, now.CommitIndex, now.Term);
         }
@@ -137,7 +165,14 @@ internal sealed class StatusLogger
 
         if (now.Divergence is { } divergence && before.Divergence is null)
         {
-            NodeLog.Diverged(_log, divergence.Index, divergence.OwnHash, divergence.OtherHash, now.Term, now.AppliedIndex);
+            NodeLog.Diverged(
+                _log,
+                divergence.Index,
+                divergence.OwnHash,
+                divergence.OtherHash,
+                now.Term,
+                now.AppliedIndex
+            );
         }
 
         NoteFiles(before, now);
@@ -149,7 +184,14 @@ internal sealed class StatusLogger
 
         if (now.RefusedSnapshot is { } refused && !ReferenceEquals(refused, before.RefusedSnapshot))
         {
-            NodeLog.SnapshotRefused(_log, refused.LastIncluded, refused.Sender, refused.Reason, now.Term, now.AppliedIndex);
+            NodeLog.SnapshotRefused(
+                _log,
+                refused.LastIncluded,
+                refused.Sender,
+                refused.Reason,
+                now.Term,
+                now.AppliedIndex
+            );
         }
 
         if (now.DamagedSnapshot is { } damaged && !ReferenceEquals(damaged, before.DamagedSnapshot))
@@ -174,21 +216,24 @@ internal sealed class StatusLogger
         }
     }
 
-    private static string TextOf(StepDownReason reason) => reason switch
-    {
-        StepDownReason.NewerTerm => "another node leads or campaigns in a newer term",
-        StepDownReason.NoQuorum => "too few voters responded within an election timeout",
-        StepDownReason.DiskStuck => "its disk did not respond for an election timeout",
-        StepDownReason.NoCapacity => "it is short of disk space or memory, and transferred leadership to a member that is not",
-        StepDownReason.Transfer => "it was asked to transfer leadership",
-        StepDownReason.NotVoter => "it no longer has a vote",
-        StepDownReason.StateCorrupt => "its state is wrong",
-        StepDownReason.SlowLinks => "its links to the other voters are slow, and another voter reaches a quorum much faster",
-        StepDownReason.Priority => "a member with a higher --leader-priority is healthy",
-        StepDownReason.Stalled => "its entries reached no majority, although its heartbeats did",
-        StepDownReason.FilesLost => "its files had vanished",
-        _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
-    };
+    private static string TextOf(StepDownReason reason) =>
+        reason switch
+        {
+            StepDownReason.NewerTerm => "another node leads or campaigns in a newer term",
+            StepDownReason.NoQuorum => "too few voters responded within an election timeout",
+            StepDownReason.DiskStuck => "its disk did not respond for an election timeout",
+            StepDownReason.NoCapacity =>
+                "it is short of disk space or memory, and transferred leadership to a member that is not",
+            StepDownReason.Transfer => "it was asked to transfer leadership",
+            StepDownReason.NotVoter => "it no longer has a vote",
+            StepDownReason.StateCorrupt => "its state is wrong",
+            StepDownReason.SlowLinks =>
+                "its links to the other voters are slow, and another voter reaches a quorum much faster",
+            StepDownReason.Priority => "a member with a higher --leader-priority is healthy",
+            StepDownReason.Stalled => "its entries reached no majority, although its heartbeats did",
+            StepDownReason.FilesLost => "its files had vanished",
+            _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
+        };
 
     private void NoteFiles(NodeStatus before, NodeStatus now)
     {
@@ -214,10 +259,16 @@ internal sealed class StatusLogger
 
     private void NoteSmallMembers(NodeStatus before, NodeStatus now)
     {
-        foreach (SmallMember small in now.SmallMembers.ExceptBy(before.SmallMembers.Select(known => known.Id), member => member.Id))
+        foreach (
+            SmallMember small in now.SmallMembers.ExceptBy(before.SmallMembers.Select(known => known.Id), member =>
+                member.Id
+            )
+        )
         {
             string name = now.Configuration.Find(small.Id)?.Name ?? small.Id.ToString();
-            string effect = now.Configuration.IsVoter(small.Id) ? "The quota ignores this voter, so it may run out of memory" : "It is not promoted";
+            string effect = now.Configuration.IsVoter(small.Id)
+                ? "The quota ignores this voter, so it may run out of memory"
+                : "It is not promoted";
             NodeLog.MemberTooSmall(_log, name, small.QuotaBytes, small.StoreBytes, effect, now.Term, now.AppliedIndex);
         }
     }
@@ -247,7 +298,8 @@ internal sealed class StatusLogger
             members.Learners.IsEmpty ? "none" : string.Join(", ", members.Learners.Select(Describe)),
             members.IsJoint ? "; a change of voters is under way" : "",
             now.Term,
-            now.AppliedIndex);
+            now.AppliedIndex
+        );
     }
 
     private static string Describe(Member member)
@@ -258,7 +310,9 @@ internal sealed class StatusLogger
             member.Zone.Length > 0 ? $"zone {member.Zone}" : "",
             member.LeaderPriority != 0 ? $"priority {member.LeaderPriority}" : "",
         ];
-        return member.HasPlacement ? $"{member.Name} ({string.Join(", ", placement.Where(part => part.Length > 0))})" : member.Name;
+        return member.HasPlacement
+            ? $"{member.Name} ({string.Join(", ", placement.Where(part => part.Length > 0))})"
+            : member.Name;
     }
 
     private void NoteLogSpace(NodeStatus before, NodeStatus now)
@@ -278,7 +332,14 @@ internal sealed class StatusLogger
         }
         else if (now.DiskShortage is { } shortage)
         {
-            NodeLog.SnapshotSpaceExhausted(_log, _directory, shortage.FreeBytes >> 20, shortage.NeededBytes >> 20, now.DurableIndex, now.Term);
+            NodeLog.SnapshotSpaceExhausted(
+                _log,
+                _directory,
+                shortage.FreeBytes >> 20,
+                shortage.NeededBytes >> 20,
+                now.DurableIndex,
+                now.Term
+            );
         }
         else
         {

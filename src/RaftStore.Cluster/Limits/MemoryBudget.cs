@@ -1,6 +1,8 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>A node's memory, <c>--max-memory</c>: the limiters that enforce its <see cref="MemoryShares"/>. See ADR 39.</summary>
+/// <summary>
+/// A node's memory, <c>--max-memory</c>: the limiters that enforce its <see cref="MemoryShares"/>. See ADR 39.
+/// </summary>
 internal sealed class MemoryBudget
 {
     /// <summary>A message up to this size needs no permit, so that short requests take no lock.</summary>
@@ -18,7 +20,8 @@ internal sealed class MemoryBudget
         TotalBytes = totalBytes;
         Supervisor = supervisor;
 
-        // A request is quickly sent again, and it cannot wait long for memory. So a stalled request gives way sooner than a stalled response.
+        // A request is quickly sent again, and it cannot wait long for memory. So a stalled request gives way sooner
+        // than a stalled response.
         Requests = new(supervisor, SharedPool, stallTimeoutMs: 300)
         {
             ThresholdFactor = 7,
@@ -40,8 +43,11 @@ internal sealed class MemoryBudget
     /// <summary>Raised when the shares have changed.</summary>
     public event Action? Resized;
 
-    /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit. In a container, the heap limit defaults to three quarters of the
-    /// container's memory. Outside a container, the default is all of the machine's memory, unless a heap limit is set.</summary>
+    /// <summary>
+    /// The default for <c>--max-memory</c>, in bytes: the runtime's heap limit. In a container, the heap limit defaults
+    /// to three quarters of the container's memory. Outside a container, the default is all of the machine's memory,
+    /// unless a heap limit is set.
+    /// </summary>
     public static long DefaultBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     public long TotalBytes { get; }
@@ -82,35 +88,54 @@ internal sealed class MemoryBudget
     /// <inheritdoc cref="MemoryShares.MaxTlsConnections"/>
     public long MaxTlsConnections => Shares.MaxTlsConnections;
 
-    /// <summary>Limits long requests of both APIs, from their arrival until their response. One connection may use most of this memory, because an application
-    /// may send all its puts over one connection.</summary>
+    /// <summary>
+    /// Limits long requests of both APIs, from their arrival until their response. One connection may use most of this
+    /// memory, because an application may send all its puts over one connection.
+    /// </summary>
     public MemoryLimiter Requests { get; }
 
-    /// <summary>Limits long responses that clients have not read yet, including the new changes that watches are sending.</summary>
+    /// <summary>
+    /// Limits long responses that clients have not read yet, including the new changes that watches are sending.
+    /// </summary>
     public MemoryLimiter Responses { get; }
 
-    /// <summary>Limits what connections hold beyond their reservations: HTTP/2 streams, their pending work, and buffered bytes.</summary>
+    /// <summary>
+    /// Limits what connections hold beyond their reservations: HTTP/2 streams, their pending work, and buffered bytes.
+    /// </summary>
     public MemoryLimiter SendBuffers { get; }
 
     /// <summary>Limits the changes that watches read from history.</summary>
     public MemoryLimiter Watches { get; }
 
-    /// <summary>Limits the memory that open watches and long-running HTTP/2 streams use even while they are idle. The owner of a permit is a client: an
-    /// account, or an address. One client may use seven eighths of what the others leave free, because it is often the only one.</summary>
+    /// <summary>
+    /// Limits the memory that open watches and long-running HTTP/2 streams use even while they are idle. The owner of a
+    /// permit is a client: an account, or an address. One client may use seven eighths of what the others leave free,
+    /// because it is often the only one.
+    /// </summary>
     public MemoryLimiter Streams { get; }
 
-    /// <summary>The memory for oversized permits and bursts, which all limiters but <see cref="Streams"/> share.</summary>
+    /// <summary>
+    /// The memory for oversized permits and bursts, which all limiters but <see cref="Streams"/> share.
+    /// </summary>
     public MemoryPool SharedPool { get; } = new();
 
     private MemoryShares Shares => new(TotalBytes, Volatile.Read(ref _storeBytes), Volatile.Read(ref _maxValueBytes));
 
-    /// <summary>Adjusts what clients may borrow to the store's size. Permits that are already granted stay valid. Call this from one thread only.</summary>
+    /// <summary>
+    /// Adjusts what clients may borrow to the store's size. Permits that are already granted stay valid. Call this from
+    /// one thread only.
+    /// </summary>
     /// <param name="maxValueBytes">The cluster's setting <c>valueBytesMax</c>; 0 for its default.</param>
     public void ReportStore(long storeBytes, long maxValueBytes = 0)
     {
         long stepBytes = TotalBytes / StoreSteps;
         long roundedBytes = ((storeBytes / stepBytes) + 1) * stepBytes;
-        if ((Interlocked.Exchange(ref _storeBytes, roundedBytes), Interlocked.Exchange(ref _maxValueBytes, maxValueBytes)) != (roundedBytes, maxValueBytes))
+        if (
+            (
+                Interlocked.Exchange(ref _storeBytes, roundedBytes),
+                Interlocked.Exchange(ref _maxValueBytes, maxValueBytes)
+            ) != (roundedBytes, maxValueBytes)
+        )
         {
             Resize();
             Resized?.Invoke();

@@ -1,6 +1,9 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>A transfer that holds permits until the client has sent or read its data: a connection, or a request that is arriving.</summary>
+/// <summary>
+/// A transfer that holds permits until the client has sent or read its data: a connection, or a request that is
+/// arriving.
+/// </summary>
 internal interface IEvictable
 {
     /// <summary>The number of bytes transferred so far.</summary>
@@ -15,7 +18,9 @@ internal interface IEvictable
     /// <summary>Ends the transfer, which releases its permits. Must not block.</summary>
     void Evict();
 
-    /// <summary>Tells an owner that its permits have grown, or shrunk if the bytes are negative. Must not take a lock.</summary>
+    /// <summary>
+    /// Tells an owner that its permits have grown, or shrunk if the bytes are negative. Must not take a lock.
+    /// </summary>
     void NoteHeld(long bytes)
     {
         // Most owners keep no count.
@@ -28,35 +33,51 @@ internal interface IEvictable
     }
 }
 
-/// <summary>Enforces one of the shares of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first.
-/// Thread-safe.</summary>
+/// <summary>
+/// Enforces one of the shares of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client
+/// acquires a permit first. Thread-safe.
+/// </summary>
 /// <remarks>
-/// <para>A client gets another permit only while it holds at most <see cref="ThresholdFactor"/> times the free bytes, so it always leaves some to the
-/// others.</para>
-/// <para>A permit is oversized if it exceeds a quarter of the capacity. Oversized permits and bursts come from a pool that several limiters share.</para>
-/// <para>A transfer that has stalled is evicted if another owner needs its memory, unless that owner's client holds more. So a greedy client cannot get a
-/// modest one evicted.</para>
+/// <para>
+/// A client gets another permit only while it holds at most <see cref="ThresholdFactor"/> times the free bytes, so it
+/// always leaves some to the others.
+/// </para>
+/// <para>
+/// A permit is oversized if it exceeds a quarter of the capacity. Oversized permits and bursts come from a pool that
+/// several limiters share.
+/// </para>
+/// <para>
+/// A transfer that has stalled is evicted if another owner needs its memory, unless that owner's client holds more. So
+/// a greedy client cannot get a modest one evicted.
+/// </para>
 /// </remarks>
 internal sealed class MemoryLimiter
 {
     /// <summary>One client may hold seven eighths of the shared pool.</summary>
     public const int OversizedFactor = 7;
 
-    /// <summary>Bursts stop at three quarters of the shared pool, so that a client's requests leave room for their responses.</summary>
+    /// <summary>
+    /// Bursts stop at three quarters of the shared pool, so that a client's requests leave room for their responses.
+    /// </summary>
     private const int BurstFactor = 3;
 
     /// <summary>20 kB/s, which a poor mobile link still reaches.</summary>
     private const int MinBytesPerMs = 20;
 
-    /// <summary>A transfer has stalled after this many consecutive checks without progress. Checks are counted instead of elapsed time, so that a pause of this
-    /// process does not cause evictions.</summary>
+    /// <summary>
+    /// A transfer has stalled after this many consecutive checks without progress. Checks are counted instead of
+    /// elapsed time, so that a pause of this process does not cause evictions.
+    /// </summary>
     private const int MaxStalledSweeps = 6;
 
     private readonly int _stallTimeoutMs;
     private readonly MemoryPool _own = new();
     private readonly MemoryPool _shared;
 
-    /// <summary>Allocated memory that did not fit. It is counted apart, so that it does not take the room that the thresholds leave to other clients.</summary>
+    /// <summary>
+    /// Allocated memory that did not fit. It is counted apart, so that it does not take the room that the thresholds
+    /// leave to other clients.
+    /// </summary>
     private readonly MemoryPool _overdrafts = new();
 
     private readonly LinkedList<Permit> _transfers = [];
@@ -68,7 +89,10 @@ internal sealed class MemoryLimiter
     private long _usedBytes;
     private bool _usesShared;
 
-    /// <summary>The highest <see cref="MaxPermitBytes"/> so far. A caller may have checked its size before the limit fell, and must not wait forever.</summary>
+    /// <summary>
+    /// The highest <see cref="MaxPermitBytes"/> so far. A caller may have checked its size before the limit fell, and
+    /// must not wait forever.
+    /// </summary>
     private long _ceilingBytes;
 
     private ITimer? _sweeper;
@@ -77,7 +101,9 @@ internal sealed class MemoryLimiter
     /// <summary>Creates a limiter without capacity. Create all limiters of a pool before using any.</summary>
     /// <param name="supervisor">Runs the timers.</param>
     /// <param name="shared">The pool for oversized permits and bursts, if there are any.</param>
-    /// <param name="stallTimeoutMs">A transfer has stalled if it was slower than <see cref="MinBytesPerMs"/> for this long.</param>
+    /// <param name="stallTimeoutMs">
+    /// A transfer has stalled if it was slower than <see cref="MinBytesPerMs"/> for this long.
+    /// </param>
     public MemoryLimiter(Supervisor supervisor, MemoryPool? shared = null, int stallTimeoutMs = 3000)
     {
         Supervisor = supervisor;
@@ -93,20 +119,30 @@ internal sealed class MemoryLimiter
     /// <summary>The memory that no other limiter can take, in bytes.</summary>
     public long CapacityBytes => _own.CapacityBytes;
 
-    /// <summary>The maximum size of a permit, in bytes. Check it before asking for a permit whose size the client controls.</summary>
+    /// <summary>
+    /// The maximum size of a permit, in bytes. Check it before asking for a permit whose size the client controls.
+    /// </summary>
     public long MaxPermitBytes { get; private set; }
 
     /// <summary>The most memory that one client may hold, as a multiple of the free bytes.</summary>
     public int ThresholdFactor { get; init; } = 3;
 
-    /// <summary>A fraction of the capacity that is kept for owners that hold at most <c>HeldBytes</c>. Many greedy owners then still leave room for a modest
-    /// one.</summary>
+    /// <summary>
+    /// A fraction of the capacity that is kept for owners that hold at most <c>HeldBytes</c>. Many greedy owners then
+    /// still leave room for a modest one.
+    /// </summary>
     public (double Fraction, long HeldBytes) Reserve { get; init; }
 
-    /// <summary>True to serve the newest waiter first. A burst of requests that never finish then does not delay the requests after it.</summary>
+    /// <summary>
+    /// True to serve the newest waiter first. A burst of requests that never finish then does not delay the requests
+    /// after it.
+    /// </summary>
     public bool ServesNewestFirst { get; init; }
 
-    /// <summary>True if permits of any size may come from the shared pool when the capacity is in use. That is for callers that cannot wait long.</summary>
+    /// <summary>
+    /// True if permits of any size may come from the shared pool when the capacity is in use. That is for callers that
+    /// cannot wait long.
+    /// </summary>
     public bool AllowsBursts { get; init; }
 
     /// <summary>The total size of all granted permits, in bytes.</summary>
@@ -138,15 +174,22 @@ internal sealed class MemoryLimiter
     }
 
     /// <summary>Acquires a permit if there is capacity now; otherwise returns null.</summary>
-    /// <param name="transfer">What to evict if it stalls. The default is the owner, if the owner is an <see cref="IEvictable"/>.</param>
+    /// <param name="transfer">
+    /// What to evict if it stalls. The default is the owner, if the owner is an <see cref="IEvictable"/>.
+    /// </param>
     public Permit? TryAcquire(object owner, long bytes, IEvictable? transfer = null)
     {
         Permit permit = new(this, owner, transfer);
         return permit.TryGrowTo(bytes) ? permit : null;
     }
 
-    /// <summary>Counts allocated memory after <see cref="TryAcquire"/> has refused it. The owner is evicted as soon as it has stalled.</summary>
-    /// <returns>Null if the client has its share of the overdrafts too, which together stay below <see cref="MaxPermitBytes"/>.</returns>
+    /// <summary>
+    /// Counts allocated memory after <see cref="TryAcquire"/> has refused it. The owner is evicted as soon as it has
+    /// stalled.
+    /// </summary>
+    /// <returns>
+    /// Null if the client has its share of the overdrafts too, which together stay below <see cref="MaxPermitBytes"/>.
+    /// </returns>
     public Permit? TryOverdraw(IEvictable owner, long bytes)
     {
         Permit permit = new(this, owner, transfer: null);
@@ -164,13 +207,25 @@ internal sealed class MemoryLimiter
         }
     }
 
-    /// <summary>Waits for a permit. Waiters are served in order, but those whose request does not fit yet are skipped.</summary>
+    /// <summary>
+    /// Waits for a permit. Waiters are served in order, but those whose request does not fit yet are skipped.
+    /// </summary>
     /// <returns>Null on timeout, or if the request can never fit.</returns>
-    public ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken) =>
-        AcquireAsync(owner, bytes, transfer: null, timeout, cancellationToken);
+    public ValueTask<Permit?> AcquireAsync(
+        object owner,
+        long bytes,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    ) => AcquireAsync(owner, bytes, transfer: null, timeout, cancellationToken);
 
     /// <inheritdoc cref="AcquireAsync(object, long, TimeSpan, CancellationToken)"/>
-    public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, IEvictable? transfer, TimeSpan timeout, CancellationToken cancellationToken)
+    public async ValueTask<Permit?> AcquireAsync(
+        object owner,
+        long bytes,
+        IEvictable? transfer,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         Permit permit = new(this, owner, transfer);
         LinkedListNode<(Permit Permit, long Bytes, TaskCompletionSource<Permit?> Granted)> waiter;
@@ -183,13 +238,20 @@ internal sealed class MemoryLimiter
             }
 
             granted = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            waiter = ServesNewestFirst ? _waiting.AddFirst((permit, bytes, granted)) : _waiting.AddLast((permit, bytes, granted));
+            waiter = ServesNewestFirst
+                ? _waiting.AddFirst((permit, bytes, granted))
+                : _waiting.AddLast((permit, bytes, granted));
         }
 
         using CancellationTokenSource deadline = new(timeout, Supervisor.Time);
         using CancellationTokenRegistration timingOut = deadline.Token.Register(Leave);
         using CancellationTokenRegistration cancelling = cancellationToken.Register(Leave);
-        return await granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
+        return await granted.Task
+            ?? (
+                cancellationToken.IsCancellationRequested
+                    ? throw new OperationCanceledException(cancellationToken)
+                    : null
+            );
 
         void Leave()
         {
@@ -206,12 +268,16 @@ internal sealed class MemoryLimiter
     {
         foreach (MemoryLimiter limiter in pool.Limiters)
         {
-            if (!limiter._refused.TryGetValue(pool, out Permit? other) || pool.HeldBy(permit).CompareTo(pool.HeldBy(other)) < 0)
+            if (
+                !limiter._refused.TryGetValue(pool, out Permit? other)
+                || pool.HeldBy(permit).CompareTo(pool.HeldBy(other)) < 0
+            )
             {
                 limiter._refused[pool] = permit;
             }
 
-            // Sweeps go on for a while, so that a client that is refused and tries again later finds the stalled transfers known.
+            // Sweeps go on for a while, so that a client that is refused and tries again later finds the stalled
+            // transfers known.
             var interval = TimeSpan.FromMilliseconds(limiter._stallTimeoutMs / MaxStalledSweeps);
             limiter._sweeper ??= limiter.Supervisor.StartTimer(Job.MemorySweep, limiter.Sweep, interval, interval);
             limiter._sweepsLeft = 2 * MaxStalledSweeps;
@@ -230,8 +296,16 @@ internal sealed class MemoryLimiter
         bool isOversized = _usesShared && bytes > CapacityBytes / 4;
         bool mayBorrow = isOversized || (_usesShared && AllowsBursts);
         Count(permit, -hadBytes);
-        MemoryPool? pool = !isOversized && _own.Fits(permit, bytes, ThresholdFactor, ((long)(CapacityBytes * Reserve.Fraction), Reserve.HeldBytes)) ? _own
-            : mayBorrow && (_shared.UsedBytes == 0 || _shared.Fits(permit, bytes, isOversized ? OversizedFactor : BurstFactor, countsItself: true)) ? _shared
+        MemoryPool? pool =
+            !isOversized
+            && _own.Fits(permit, bytes, ThresholdFactor, ((long)(CapacityBytes * Reserve.Fraction), Reserve.HeldBytes))
+                ? _own
+            : mayBorrow
+            && (
+                _shared.UsedBytes == 0
+                || _shared.Fits(permit, bytes, isOversized ? OversizedFactor : BurstFactor, countsItself: true)
+            )
+                ? _shared
             : null;
         permit.Pool = pool ?? permit.Pool;
         Count(permit, pool is null ? hadBytes : bytes);
@@ -271,7 +345,7 @@ internal sealed class MemoryLimiter
 
     private void GrantWaiting()
     {
-        for (var waiter = _waiting.First; waiter is not null;)
+        for (var waiter = _waiting.First; waiter is not null; )
         {
             var next = waiter.Next;
             if (TryGrant(waiter.Value.Permit, waiter.Value.Bytes))
@@ -291,7 +365,12 @@ internal sealed class MemoryLimiter
         {
             // Those who still wait renew their demand here.
             GrantWaiting();
-            victims = [.. _transfers.Where(permit => permit.CheckStalled() && (permit.Pool == _overdrafts || IsWanted(permit)))];
+            victims =
+            [
+                .. _transfers.Where(permit =>
+                    permit.CheckStalled() && (permit.Pool == _overdrafts || IsWanted(permit))
+                ),
+            ];
             _refused.Clear();
             if (--_sweepsLeft <= 0)
             {
@@ -300,19 +379,24 @@ internal sealed class MemoryLimiter
             }
         }
 
-        // An eviction may run the rest of its request at once. That takes the connection's locks, and releases permits, even those of other victims.
+        // An eviction may run the rest of its request at once. That takes the connection's locks, and releases permits,
+        // even those of other victims.
         foreach (Permit victim in victims.Where(permit => permit.Bytes > 0))
         {
             Supervisor.TryRun(Job.Request, victim.Transfer!.Evict);
         }
 
-        bool IsWanted(Permit permit) => _refused.TryGetValue(permit.Pool, out Permit? refused) && !refused.Owner.Equals(permit.Owner)
+        bool IsWanted(Permit permit) =>
+            _refused.TryGetValue(permit.Pool, out Permit? refused)
+            && !refused.Owner.Equals(permit.Owner)
             && permit.Pool.HeldBy(permit).OfClient >= permit.Pool.HeldBy(refused).OfClient;
     }
 
     private bool HasProgressed(long bytes) => bytes >= (long)_stallTimeoutMs * MinBytesPerMs;
 
-    /// <summary>Reserved memory. Disposing of the permit releases it. Only the limiter may set the properties, under its lock.</summary>
+    /// <summary>
+    /// Reserved memory. Disposing of the permit releases it. Only the limiter may set the properties, under its lock.
+    /// </summary>
     internal sealed class Permit(MemoryLimiter limiter, object owner, IEvictable? transfer) : IDisposable
     {
         private long _sentBytes = (transfer ?? owner as IEvictable)?.SentBytes ?? 0;
@@ -333,7 +417,9 @@ internal sealed class MemoryLimiter
 
         internal LinkedListNode<Permit>? Node { get; set; }
 
-        /// <summary>Grows the permit to the given size if there is capacity now. Otherwise the permit stays as it is.</summary>
+        /// <summary>
+        /// Grows the permit to the given size if there is capacity now. Otherwise the permit stays as it is.
+        /// </summary>
         public bool TryGrowTo(long bytes)
         {
             lock (limiter.Gate)

@@ -1,6 +1,8 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>Memory that one or more <see cref="MemoryLimiter"/>s grant, and who holds it. Callers hold <see cref="Gate"/>.</summary>
+/// <summary>
+/// Memory that one or more <see cref="MemoryLimiter"/>s grant, and who holds it. Callers hold <see cref="Gate"/>.
+/// </summary>
 internal sealed class MemoryPool
 {
     /// <summary>The bytes of each owner and each client.</summary>
@@ -20,11 +22,21 @@ internal sealed class MemoryPool
     public (long OfClient, long OfOwner) HeldBy(MemoryLimiter.Permit permit) =>
         (_heldBytes.GetValueOrDefault(permit.Client), _heldBytes.GetValueOrDefault(permit.Owner));
 
-    /// <summary>True if what the client holds stays within <paramref name="factor"/> times the free bytes. This is known as a dynamic threshold (Choudhury and
-    /// Hahne, 1998). The same rule divides a client's share among its owners.</summary>
+    /// <summary>
+    /// True if what the client holds stays within <paramref name="factor"/> times the free bytes. This is known as a
+    /// dynamic threshold (Choudhury and Hahne, 1998). The same rule divides a client's share among its owners.
+    /// </summary>
     /// <param name="reserve">Memory that an owner may use only while it holds at most <c>HeldBytes</c>.</param>
-    /// <param name="countsItself">True to count a client's further permit as held, so that a large one cannot take what the others were left.</param>
-    public bool Fits(MemoryLimiter.Permit permit, long bytes, int factor, (long Bytes, long HeldBytes) reserve = default, bool countsItself = false)
+    /// <param name="countsItself">
+    /// True to count a client's further permit as held, so that a large one cannot take what the others were left.
+    /// </param>
+    public bool Fits(
+        MemoryLimiter.Permit permit,
+        long bytes,
+        int factor,
+        (long Bytes, long HeldBytes) reserve = default,
+        bool countsItself = false
+    )
     {
         (long clientBytes, long ownerBytes) = HeldBy(permit);
         long freeBytes = CapacityBytes - UsedBytes - (ownerBytes > reserve.HeldBytes ? reserve.Bytes : 0);

@@ -8,7 +8,10 @@ internal static class ByteSizes
 {
     private static readonly string[] SizeUnits = ["B", "KiB", "MiB", "GiB", "TiB"];
 
-    /// <summary>Reads a number of bytes: digits, optionally followed by <c>B</c>, <c>KiB</c>, <c>MiB</c>, <c>GiB</c> or <c>TiB</c>.</summary>
+    /// <summary>
+    /// Reads a number of bytes: digits, optionally followed by <c>B</c>, <c>KiB</c>, <c>MiB</c>, <c>GiB</c> or
+    /// <c>TiB</c>.
+    /// </summary>
     public static bool TryParseSize(ReadOnlySpan<char> text, out long bytes)
     {
         int digits = text.IndexOfAnyExceptInRange('0', '9');

@@ -12,7 +12,10 @@ internal readonly record struct ClientUrl(HostPort Endpoint, bool IsTls)
         bool isTls = text.StartsWith(Tls, StringComparison.OrdinalIgnoreCase);
         string scheme = isTls ? Tls : Plain;
         url = default;
-        if (!text.StartsWith(scheme, StringComparison.OrdinalIgnoreCase) || !HostPort.TryParse(text[scheme.Length..].TrimEnd('/'), out HostPort endpoint))
+        if (
+            !text.StartsWith(scheme, StringComparison.OrdinalIgnoreCase)
+            || !HostPort.TryParse(text[scheme.Length..].TrimEnd('/'), out HostPort endpoint)
+        )
         {
             return false;
         }

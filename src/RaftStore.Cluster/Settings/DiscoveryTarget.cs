@@ -3,7 +3,9 @@ using System.Text;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>The value of <c>--discover</c>: <c>dns://NAME:PORT</c>, optionally with <c>?server=ADDRESS:PORT</c>.</summary>
+/// <summary>
+/// The value of <c>--discover</c>: <c>dns://NAME:PORT</c>, optionally with <c>?server=ADDRESS:PORT</c>.
+/// </summary>
 /// <param name="Name">The DNS name that lists the addresses of all nodes.</param>
 /// <param name="Port">The peer port of all nodes.</param>
 /// <param name="Server">The DNS server to ask; null for the system's resolver.</param>
@@ -22,7 +24,12 @@ internal sealed record DiscoveryTarget(string Name, int Port, IPEndPoint? Server
         }
 
         string[] parts = text[Scheme.Length..].Split('?', 2);
-        if (!HostPort.TryParse(parts[0].TrimEnd('/'), out HostPort target) || target.Port == 0 || target.Address is not null || !IsName(target.Host))
+        if (
+            !HostPort.TryParse(parts[0].TrimEnd('/'), out HostPort target)
+            || target.Port == 0
+            || target.Address is not null
+            || !IsName(target.Host)
+        )
         {
             return null;
         }
@@ -32,16 +39,23 @@ internal sealed record DiscoveryTarget(string Name, int Port, IPEndPoint? Server
             return new DiscoveryTarget(target.Host, target.Port, Server: null);
         }
 
-        bool hasServer = parts[1].StartsWith(ServerParameter, StringComparison.Ordinal)
+        bool hasServer =
+            parts[1].StartsWith(ServerParameter, StringComparison.Ordinal)
             && HostPort.TryParse(parts[1][ServerParameter.Length..], out HostPort server)
-            && server.Address is not null && server.Port != 0;
-        return hasServer ? new DiscoveryTarget(target.Host, target.Port, IPEndPoint.Parse(parts[1][ServerParameter.Length..])) : null;
+            && server.Address is not null
+            && server.Port != 0;
+        return hasServer
+            ? new DiscoveryTarget(target.Host, target.Port, IPEndPoint.Parse(parts[1][ServerParameter.Length..]))
+            : null;
     }
 
     /// <summary>The target in the format of <c>--discover</c>.</summary>
-    public override string ToString() => $"{Scheme}{Name}:{Port}{(Server is null ? "" : $"?{ServerParameter}{Server}")}";
+    public override string ToString() =>
+        $"{Scheme}{Name}:{Port}{(Server is null ? "" : $"?{ServerParameter}{Server}")}";
 
     /// <summary>True if the host is a valid DNS name (RFC 1035, section 2.3.4).</summary>
     private static bool IsName(string host) =>
-        host.Length is > 0 and <= 253 && Ascii.IsValid(host) && host.TrimEnd('.').Split('.').All(label => label.Length is >= 1 and <= 63);
+        host.Length is > 0 and <= 253
+        && Ascii.IsValid(host)
+        && host.TrimEnd('.').Split('.').All(label => label.Length is >= 1 and <= 63);
 }

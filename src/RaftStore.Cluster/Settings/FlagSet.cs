@@ -26,9 +26,18 @@ internal enum FlagGroup
 
 /// <summary>Describes a flag for the parser, the help and the reference page.</summary>
 /// <param name="Name">The flag without its dashes, which is also its key in <c>appsettings.json</c>.</param>
-/// <param name="Placeholder">The word that represents the flag's value in the help text; empty if the flag takes no value.</param>
+/// <param name="Placeholder">
+/// The word that represents the flag's value in the help text; empty if the flag takes no value.
+/// </param>
 /// <param name="Range">The allowed values; empty if <paramref name="Description"/> already explains them.</param>
-internal sealed record FlagDefinition(FlagGroup Group, string Name, string Placeholder, string Description, string Default, string Range = "")
+internal sealed record FlagDefinition(
+    FlagGroup Group,
+    string Name,
+    string Placeholder,
+    string Description,
+    string Default,
+    string Range = ""
+)
 {
     /// <summary>True if the flag takes no value.</summary>
     public bool IsSwitch => Placeholder.Length == 0;
@@ -37,9 +46,14 @@ internal sealed record FlagDefinition(FlagGroup Group, string Name, string Place
     public string Help => $"{Description}{(Range.Length > 0 ? $" Range: {Range}." : "")} Default: {Default}.";
 }
 
-/// <summary>Holds the values that were given for flags. Each typed method declares a flag and returns its value, or the default if no value was
-/// given.</summary>
-/// <remarks>An invalid value throws a <see cref="SettingsException"/> that names the value's source and the allowed values. Not thread-safe.</remarks>
+/// <summary>
+/// Holds the values that were given for flags. Each typed method declares a flag and returns its value, or the default
+/// if no value was given.
+/// </summary>
+/// <remarks>
+/// An invalid value throws a <see cref="SettingsException"/> that names the value's source and the allowed values. Not
+/// thread-safe.
+/// </remarks>
 internal sealed class FlagSet
 {
     private readonly Dictionary<string, (string Text, string Source)> _values = [];
@@ -52,7 +66,9 @@ internal sealed class FlagSet
     public static IEnumerable<string> Names => All.Select(flag => flag.Name);
 
     /// <summary>Sets a flag's value, replacing any earlier value.</summary>
-    /// <param name="source">Where the value came from, for messages: the flag, the variable, or the key in the file.</param>
+    /// <param name="source">
+    /// Where the value came from, for messages: the flag, the variable, or the key in the file.
+    /// </param>
     /// <returns>False if no flag has that name.</returns>
     public bool TrySet(string name, string text, string source)
     {
@@ -71,8 +87,10 @@ internal sealed class FlagSet
     /// <summary>Where the flag's value came from: the command line, a variable or the file.</summary>
     public string SourceOf(string name) => _values[name].Source;
 
-    /// <summary>Creates the exception for an invalid flag. The exception message says where the flag was set, what its value is, and why the value is
-    /// invalid.</summary>
+    /// <summary>
+    /// Creates the exception for an invalid flag. The exception message says where the flag was set, what its value is,
+    /// and why the value is invalid.
+    /// </summary>
     public SettingsException Invalid(string name, string reason)
     {
         (string text, string source) = _values[name];
@@ -81,11 +99,18 @@ internal sealed class FlagSet
 
     /// <summary>Declares a text flag and returns its value; null if the flag was not given.</summary>
     /// <param name="shownDefault">Describes the default in the help.</param>
-    public string? Text(FlagGroup group, string name, string placeholder, string description, string shownDefault = "none") =>
-        Declare(new FlagDefinition(group, name, placeholder, description, shownDefault));
+    public string? Text(
+        FlagGroup group,
+        string name,
+        string placeholder,
+        string description,
+        string shownDefault = "none"
+    ) => Declare(new FlagDefinition(group, name, placeholder, description, shownDefault));
 
-    /// <summary>Declares a text flag that defaults to empty. An empty value is allowed, so that a deployment template can pass the flag even when it has no
-    /// value for it.</summary>
+    /// <summary>
+    /// Declares a text flag that defaults to empty. An empty value is allowed, so that a deployment template can pass
+    /// the flag even when it has no value for it.
+    /// </summary>
     public string TextOrEmpty(FlagGroup group, string name, string placeholder, string description)
     {
         _declared.Add(new FlagDefinition(group, name, placeholder, description, "none"));
@@ -93,20 +118,29 @@ internal sealed class FlagSet
     }
 
     /// <summary>A comma-separated list without empty entries; empty if the flag was not given.</summary>
-    public ImmutableArray<string> List(FlagGroup group, string name, string placeholder, string description, string shownDefault = "none")
+    public ImmutableArray<string> List(
+        FlagGroup group,
+        string name,
+        string placeholder,
+        string description,
+        string shownDefault = "none"
+    )
     {
-        string[] entries = Text(group, name, placeholder, description, shownDefault)?.Split(',', StringSplitOptions.TrimEntries) ?? [];
+        string[] entries = Text(group, name, placeholder, description, shownDefault)
+            ?.Split(',', StringSplitOptions.TrimEntries)
+            ?? [];
         return entries.Contains("") ? throw Invalid(name, "has an empty entry: remove the extra comma.") : [.. entries];
     }
 
     /// <summary>A flag without a value, off by default.</summary>
-    public bool Switch(FlagGroup group, string name, string description) => Text(group, name, "", description, "off") switch
-    {
-        // .NET configuration turns JSON Booleans into "True" and "False".
-        null or "false" or "False" => false,
-        "true" or "True" => true,
-        _ => throw Invalid(name, "must be true or false."),
-    };
+    public bool Switch(FlagGroup group, string name, string description) =>
+        Text(group, name, "", description, "off") switch
+        {
+            // .NET configuration turns JSON Booleans into "True" and "False".
+            null or "false" or "False" => false,
+            "true" or "True" => true,
+            _ => throw Invalid(name, "must be true or false."),
+        };
 
     /// <summary>Declares a flag whose value is one of several words. The first choice is the default.</summary>
     public string Choice(FlagGroup group, string name, string[] choices, string description)
@@ -120,19 +154,44 @@ internal sealed class FlagSet
     {
         string text = Text(group, name, "X.Y.Z", description, fallback.ToString()) ?? fallback.ToString();
         return System.Version.TryParse(text, out Version? version) && version is { Build: >= 0, Revision: < 0 }
-            ? version : throw Invalid(name, $"must be three numbers, such as {fallback}.");
+            ? version
+            : throw Invalid(name, $"must be three numbers, such as {fallback}.");
     }
 
     /// <summary>A duration in milliseconds, from <paramref name="min"/> to <paramref name="max"/>.</summary>
-    public int Duration(FlagGroup group, string name, int fallback, int min, int max, string description, string? shownDefault = null)
+    public int Duration(
+        FlagGroup group,
+        string name,
+        int fallback,
+        int min,
+        int max,
+        string description,
+        string? shownDefault = null
+    )
     {
-        string? text = Declare(group, name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault);
+        string? text = Declare(
+            group,
+            name,
+            "DURATION",
+            description,
+            (fallback, min, max),
+            ApiDuration.Format,
+            shownDefault
+        );
         return text is null ? fallback : ParseDuration(name, text, min, max);
     }
 
     /// <summary>Like <see cref="Duration"/>, but the word "none" is allowed too, and returns null.</summary>
     public int? DurationOrNone(FlagGroup group, string name, int fallback, int min, int max, string description) =>
-        Declare(group, name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault: null) switch
+        Declare(
+            group,
+            name,
+            "DURATION",
+            description,
+            (fallback, min, max),
+            ApiDuration.Format,
+            shownDefault: null
+        ) switch
         {
             null => fallback,
             "none" => null,
@@ -140,33 +199,66 @@ internal sealed class FlagSet
         };
 
     /// <summary>A size in bytes, from <paramref name="min"/> to <paramref name="max"/>.</summary>
-    public long Size(FlagGroup group, string name, long fallback, long min, long max, string description, string? shownDefault = null)
+    public long Size(
+        FlagGroup group,
+        string name,
+        long fallback,
+        long min,
+        long max,
+        string description,
+        string? shownDefault = null
+    )
     {
-        if (Declare(group, name, "SIZE", description, (fallback, min, max), ByteSizes.FormatSize, shownDefault) is not { } text)
+        if (
+            Declare(group, name, "SIZE", description, (fallback, min, max), ByteSizes.FormatSize, shownDefault)
+            is not { } text
+        )
         {
             return fallback;
         }
 
         if (!ByteSizes.TryParseSize(text, out long bytes))
         {
-            throw Invalid(name, "is not a size: write a whole number of bytes, or one with KiB, MiB or GiB, such as 1MiB.");
+            throw Invalid(
+                name,
+                "is not a size: write a whole number of bytes, or one with KiB, MiB or GiB, such as 1MiB."
+            );
         }
 
         return bytes >= min && bytes <= max ? bytes : throw Invalid(name, $"must be from {min} to {max} bytes.");
     }
 
     /// <summary>A whole number from <paramref name="min"/> to <paramref name="max"/>.</summary>
-    public int Number(FlagGroup group, string name, int fallback, int min, int max, string description, string? shownDefault = null)
+    public int Number(
+        FlagGroup group,
+        string name,
+        int fallback,
+        int min,
+        int max,
+        string description,
+        string? shownDefault = null
+    )
     {
-        if (Declare(group, name, "NUMBER", description, (fallback, min, max), number => number.ToString(CultureInfo.InvariantCulture), shownDefault)
-            is not { } text)
+        if (
+            Declare(
+                group,
+                name,
+                "NUMBER",
+                description,
+                (fallback, min, max),
+                number => number.ToString(CultureInfo.InvariantCulture),
+                shownDefault
+            )
+            is not { } text
+        )
         {
             return fallback;
         }
 
         NumberStyles style = min < 0 ? NumberStyles.AllowLeadingSign : NumberStyles.None;
         return int.TryParse(text, style, CultureInfo.InvariantCulture, out int value) && value >= min && value <= max
-            ? value : throw Invalid(name, $"must be a whole number from {min} to {max}.");
+            ? value
+            : throw Invalid(name, $"must be a whole number from {min} to {max}.");
     }
 
     private int ParseDuration(string name, string text, int min, int max)
@@ -176,16 +268,31 @@ internal sealed class FlagSet
             throw Invalid(name, "is not a duration: write a whole number with ms, s, m or h, such as 100ms.");
         }
 
-        return milliseconds >= min && milliseconds <= max ? (int)milliseconds : throw Invalid(name, $"must be from {min}ms to {max}ms.");
+        return milliseconds >= min && milliseconds <= max
+            ? (int)milliseconds
+            : throw Invalid(name, $"must be from {min}ms to {max}ms.");
     }
 
     /// <summary>Declares a numeric flag. A default of 0 is shown as "none".</summary>
     private string? Declare(
-        FlagGroup group, string name, string placeholder, string description, (long Default, long Min, long Max) values, Func<long, string> format,
-        string? shownDefault) =>
-        Declare(new FlagDefinition(
-            group, name, placeholder, description, shownDefault ?? (values.Default == 0 ? "none" : format(values.Default)),
-            $"{format(values.Min)} to {format(values.Max)}"));
+        FlagGroup group,
+        string name,
+        string placeholder,
+        string description,
+        (long Default, long Min, long Max) values,
+        Func<long, string> format,
+        string? shownDefault
+    ) =>
+        Declare(
+            new FlagDefinition(
+                group,
+                name,
+                placeholder,
+                description,
+                shownDefault ?? (values.Default == 0 ? "none" : format(values.Default)),
+                $"{format(values.Min)} to {format(values.Max)}"
+            )
+        );
 
     private string? Declare(FlagDefinition flag)
     {
@@ -195,6 +302,8 @@ internal sealed class FlagSet
             return null;
         }
 
-        return value.Text.Trim() is { Length: > 0 } text ? text : throw Invalid(flag.Name, "is empty: give it a value, or leave it out for the default.");
+        return value.Text.Trim() is { Length: > 0 } text
+            ? text
+            : throw Invalid(flag.Name, "is empty: give it a value, or leave it out for the default.");
     }
 }

@@ -2,8 +2,13 @@ using System.Text;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>Lays out the help of <c>raftstore</c> and <c>kvctl</c>: paragraphs, tables and examples, with an empty line between them.</summary>
-/// <param name="terminalWidth">The terminal's width in columns; 0 if the output is not a terminal. Lines never exceed <see cref="MaxWidth"/>.</param>
+/// <summary>
+/// Lays out the help of <c>raftstore</c> and <c>kvctl</c>: paragraphs, tables and examples, with an empty line between
+/// them.
+/// </summary>
+/// <param name="terminalWidth">
+/// The terminal's width in columns; 0 if the output is not a terminal. Lines never exceed <see cref="MaxWidth"/>.
+/// </param>
 public sealed class HelpWriter(int terminalWidth)
 {
     /// <summary>The longest line, in columns.</summary>
@@ -16,7 +21,8 @@ public sealed class HelpWriter(int terminalWidth)
     private readonly List<string> _blocks = [];
 
     /// <summary>Breaks lines so that they fit a width. A word that is longer than the width stays whole.</summary>
-    public static string Wrap(string text, int width) => string.Join('\n', text.Split('\n').Select(line => WrapLine(line, width)));
+    public static string Wrap(string text, int width) =>
+        string.Join('\n', text.Split('\n').Select(line => WrapLine(line, width)));
 
     /// <summary>Adds text, and wraps its long lines.</summary>
     public void Paragraph(string text) => _blocks.Add(Wrap(text.ReplaceLineEndings("\n"), _width));
@@ -26,7 +32,13 @@ public sealed class HelpWriter(int terminalWidth)
     {
         if (text.Length > 0)
         {
-            _blocks.Add($"{title}:\n" + string.Join('\n', text.ReplaceLineEndings("\n").Split('\n').Select(line => ("  " + line).TrimEnd())));
+            _blocks.Add(
+                $"{title}:\n"
+                    + string.Join(
+                        '\n',
+                        text.ReplaceLineEndings("\n").Split('\n').Select(line => ("  " + line).TrimEnd())
+                    )
+            );
         }
     }
 
@@ -39,8 +51,16 @@ public sealed class HelpWriter(int terminalWidth)
         (string Name, string Text)[] all = [.. rows];
         int column = Math.Min(MaxNameWidth, all.Select(row => row.Name.Length).Append(nameWidth).Max());
         string newLine = "\n" + new string(' ', column + 2);
-        Verbatim(title, string.Join('\n', all.Select(row => (row.Name.Length > column ? row.Name + newLine : row.Name.PadRight(column + 2))
-            + Wrap(row.Text, _width - column - 4).Replace("\n", newLine))));
+        Verbatim(
+            title,
+            string.Join(
+                '\n',
+                all.Select(row =>
+                    (row.Name.Length > column ? row.Name + newLine : row.Name.PadRight(column + 2))
+                    + Wrap(row.Text, _width - column - 4).Replace("\n", newLine)
+                )
+            )
+        );
     }
 
     /// <summary>The whole help, ending with a newline.</summary>
@@ -58,7 +78,13 @@ public sealed class HelpWriter(int terminalWidth)
         foreach (string word in line.Split(' '))
         {
             bool isNewLine = used > 0 && used + 1 + word.Length > width;
-            wrapped.Append(used == 0 ? "" : isNewLine ? "\n" : " ").Append(word);
+            wrapped
+                .Append(
+                    used == 0 ? ""
+                    : isNewLine ? "\n"
+                    : " "
+                )
+                .Append(word);
             used = isNewLine || used == 0 ? word.Length : used + 1 + word.Length;
         }
 

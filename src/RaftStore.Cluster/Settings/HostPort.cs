@@ -18,7 +18,8 @@ internal readonly record struct HostPort(string Host, int Port)
     public bool IsLoopback => IsLocalhost || (Address is { } address && IPAddress.IsLoopback(address));
 
     /// <summary>True if the host is a wildcard address, such as 0.0.0.0.</summary>
-    public bool IsEveryAddress => Address is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
+    public bool IsEveryAddress =>
+        Address is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
     /// <summary>True if a socket can be bound to the host without a DNS lookup.</summary>
     public bool IsBindable => IsLocalhost || Address is not null;

@@ -3,7 +3,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>Builds <see cref="ServerSettings"/> from flags: validates flag combinations, and fills in defaults that depend on other flags.</summary>
+/// <summary>
+/// Builds <see cref="ServerSettings"/> from flags: validates flag combinations, and fills in defaults that depend on
+/// other flags.
+/// </summary>
 internal static class SettingsLoader
 {
     private const int MaxElectionTimeoutMs = 600_000;
@@ -22,7 +25,9 @@ internal static class SettingsLoader
         bool joins = !join.IsEmpty || discover is not null;
         if (given.Rejoins && !joins)
         {
-            throw new SettingsException("--rejoin needs --join or --discover to find the cluster. Give one of them, or leave --rejoin out.");
+            throw new SettingsException(
+                "--rejoin needs --join or --discover to find the cluster. Give one of them, or leave --rejoin out."
+            );
         }
 
         CheckName(flags, given.Name, listed);
@@ -37,25 +42,35 @@ internal static class SettingsLoader
         bool isOnLoopback = Array.TrueForAll(listen, url => url.Endpoint.IsLoopback);
         if (given.InjectsFaults && !given.IsInsecure && !isOnLoopback)
         {
-            throw new SettingsException("--enable-fault-injection lets every client of --listen break this node: use 127.0.0.1, or --insecure.");
+            throw new SettingsException(
+                "--enable-fault-injection lets every client of --listen break this node: use 127.0.0.1, or --insecure."
+            );
         }
 
         return WithTimeouts(given) with
         {
             DataPath = Path.GetFullPath(flags.Has("data") ? given.DataPath : Path.Combine("data", given.Name)),
             Listen = [.. listen.Select(url => url.ToString())],
-            MetricsListen = MetricsListen(flags, given.MetricsListen, [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]),
+            MetricsListen = MetricsListen(
+                flags,
+                given.MetricsListen,
+                [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]
+            ),
             PeerListen = peerListen.ToString(),
             InitialMembers = listed.IsEmpty ? [new InitialMember(given.Name, peerAdvertise)] : listed,
             AreInitialMembersGiven = !listed.IsEmpty,
             Join = join,
-            LeaderPriority = given.LeaderZones.IndexOf(given.Zone) is >= 0 and int place ? given.LeaderZones.Length - place : given.LeaderPriority,
+            LeaderPriority = given.LeaderZones.IndexOf(given.Zone) is >= 0 and int place
+                ? given.LeaderZones.Length - place
+                : given.LeaderPriority,
             Discover = discover,
             Advertise = Advertise(flags, given.Advertise, listen, isAlone: !joins && listed.Length <= 1),
             PeerAdvertise = peerAdvertise,
             IssuerTokens = IssuerTokens(given),
             Tls = ClientTls(given, listen),
-            PeerTls = given.PeerTlsCertificate is null ? null : new TlsPaths(given.PeerTlsCertificate, given.PeerTlsKey!, given.PeerTlsCa),
+            PeerTls = given.PeerTlsCertificate is null
+                ? null
+                : new TlsPaths(given.PeerTlsCertificate, given.PeerTlsKey!, given.PeerTlsCa),
             IsInsecure = given.IsInsecure && !(peerListen.IsLoopback && isOnLoopback),
         };
     }
@@ -64,15 +79,22 @@ internal static class SettingsLoader
     {
         if (entries.Length > ServerSettings.MaxInitialMembers)
         {
-            throw flags.Invalid("cluster", $"names {entries.Length} members: use at most {ServerSettings.MaxInitialMembers}; three or five are usual.");
+            throw flags.Invalid(
+                "cluster",
+                $"names {entries.Length} members: use at most {ServerSettings.MaxInitialMembers}; three or five are usual."
+            );
         }
 
         List<InitialMember> members = [];
         foreach (string entry in entries)
         {
             int equals = entry.IndexOf('=');
-            if (equals < 0 || !NodeName.IsValid(entry.AsSpan(0, equals)) || !HostPort.TryParse(entry[(equals + 1)..], out HostPort address)
-                || address.Port == 0)
+            if (
+                equals < 0
+                || !NodeName.IsValid(entry.AsSpan(0, equals))
+                || !HostPort.TryParse(entry[(equals + 1)..], out HostPort address)
+                || address.Port == 0
+            )
             {
                 throw flags.Invalid("cluster", $"has the entry '{entry}', which is not NAME=HOST:PORT.");
             }
@@ -85,8 +107,10 @@ internal static class SettingsLoader
 
             if (members.Find(other => other.PeerAddress == member.PeerAddress) is { } twin)
             {
-                throw flags.Invalid("cluster",
-                    $"gives {twin.Name} and {member.Name} the same address {member.PeerAddress}: every node needs its own.");
+                throw flags.Invalid(
+                    "cluster",
+                    $"gives {twin.Name} and {member.Name} the same address {member.PeerAddress}: every node needs its own."
+                );
             }
 
             members.Add(member);
@@ -95,18 +119,25 @@ internal static class SettingsLoader
         return [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)];
     }
 
-    private static ImmutableArray<string> Join(FlagSet flags, ImmutableArray<string> given, ImmutableArray<InitialMember> listed)
+    private static ImmutableArray<string> Join(
+        FlagSet flags,
+        ImmutableArray<string> given,
+        ImmutableArray<InitialMember> listed
+    )
     {
         string[] urls = [.. given.Select(url => ParseUrl(flags, "join", url).ToString())];
         if (urls.Length > 0 && !listed.IsEmpty)
         {
             throw new SettingsException(
-                "--join and --cluster contradict each other: --join enters a running cluster, --cluster bootstraps a new one. Leave one out.");
+                "--join and --cluster contradict each other: --join enters a running cluster, --cluster bootstraps a new one. Leave one out."
+            );
         }
 
         if (urls.Length > 0 && !flags.Has("name"))
         {
-            throw new SettingsException("--name is missing: with --join, it is the name that this node gets in the cluster.");
+            throw new SettingsException(
+                "--name is missing: with --join, it is the name that this node gets in the cluster."
+            );
         }
 
         return [.. urls];
@@ -117,7 +148,9 @@ internal static class SettingsLoader
         if (url is null)
         {
             return flags.Has("bootstrap-expect")
-                ? throw new SettingsException("--bootstrap-expect needs --discover to find the other nodes. Give both, or list the members with --cluster.")
+                ? throw new SettingsException(
+                    "--bootstrap-expect needs --discover to find the other nodes. Give both, or list the members with --cluster."
+                )
                 : null;
         }
 
@@ -128,11 +161,16 @@ internal static class SettingsLoader
 
         if (!flags.Has("name"))
         {
-            throw new SettingsException("--name is missing: with --discover, the other nodes need it to tell this one apart.");
+            throw new SettingsException(
+                "--name is missing: with --discover, the other nodes need it to tell this one apart."
+            );
         }
 
         return DiscoveryTarget.TryParse(url)
-            ?? throw flags.Invalid("discover", "must be dns://NAME:PORT, such as dns://raftstore.example:7500, optionally followed by ?server=ADDRESS:PORT.");
+            ?? throw flags.Invalid(
+                "discover",
+                "must be dns://NAME:PORT, such as dns://raftstore.example:7500, optionally followed by ?server=ADDRESS:PORT."
+            );
     }
 
     private static void CheckName(FlagSet flags, string name, ImmutableArray<InitialMember> listed)
@@ -168,12 +206,16 @@ internal static class SettingsLoader
 
         if (given.LeavesOnStop && !given.IsReadReplica)
         {
-            throw new SettingsException("--leave-on-stop needs --read-replica. To remove a voter, use kvctl member remove.");
+            throw new SettingsException(
+                "--leave-on-stop needs --read-replica. To remove a voter, use kvctl member remove."
+            );
         }
 
         if (given.IsReadReplica && (!joins || given.BootstrapExpect > 0))
         {
-            throw new SettingsException("--read-replica joins a running cluster: give --join or --discover, and leave out --cluster and --bootstrap-expect.");
+            throw new SettingsException(
+                "--read-replica joins a running cluster: give --join or --discover, and leave out --cluster and --bootstrap-expect."
+            );
         }
     }
 
@@ -182,7 +224,9 @@ internal static class SettingsLoader
         FlagSet flags = given.Flags;
         if (given.RequiresClientCertificates && given.TlsClientCa is null)
         {
-            throw new SettingsException("--tls-client-auth required needs --tls-client-ca: the CAs of the clients' certificates.");
+            throw new SettingsException(
+                "--tls-client-auth required needs --tls-client-ca: the CAs of the clients' certificates."
+            );
         }
 
         CheckTogether(flags, required: ["tls-cert", "tls-key"], "tls-client-ca");
@@ -190,7 +234,10 @@ internal static class SettingsLoader
         CheckTogether(flags, required: ["audit-log"], "audit-log-size", "audit-log-full");
         if (given.TrustedPeers.FirstOrDefault(name => Uri.CheckHostName(name) == UriHostNameType.Unknown) is { } peer)
         {
-            throw flags.Invalid("peer-trust", $"has '{peer}': use a DNS name or IP address from the member's certificate, without a port.");
+            throw flags.Invalid(
+                "peer-trust",
+                $"has '{peer}': use a DNS name or IP address from the member's certificate, without a port."
+            );
         }
 
         if (!given.TrustedPeers.IsEmpty && given.PeerTlsCa is null)
@@ -198,9 +245,17 @@ internal static class SettingsLoader
             throw flags.Invalid("peer-trust", "has no effect without --peer-tls-ca: leave it out.");
         }
 
-        if (given.AllowedHosts.FirstOrDefault(name => name != "*" && Uri.CheckHostName(name.Trim('[', ']')) == UriHostNameType.Unknown) is { } host)
+        if (
+            given.AllowedHosts.FirstOrDefault(name =>
+                name != "*" && Uri.CheckHostName(name.Trim('[', ']')) == UriHostNameType.Unknown
+            ) is
+            { } host
+        )
         {
-            throw flags.Invalid("allowed-hosts", $"has '{host}', which is not a host: use names or addresses without scheme and port, or *.");
+            throw flags.Invalid(
+                "allowed-hosts",
+                $"has '{host}', which is not a host: use names or addresses without scheme and port, or *."
+            );
         }
     }
 
@@ -209,10 +264,16 @@ internal static class SettingsLoader
         ImmutableDictionary<string, string> paths = ImmutableDictionary<string, string>.Empty;
         foreach (string entry in given.IssuerTokenEntries)
         {
-            if (entry.Split('=', 2) is not [string url, { Length: > 0 } path] || !Uri.TryCreate(url, UriKind.Absolute, out Uri? server)
-                || server.Scheme is not ("https" or "http"))
+            if (
+                entry.Split('=', 2) is not [string url, { Length: > 0 } path]
+                || !Uri.TryCreate(url, UriKind.Absolute, out Uri? server)
+                || server.Scheme is not ("https" or "http")
+            )
             {
-                throw given.Flags.Invalid("issuer-token-file", "must be URL=FILE, such as https://kubernetes.default.svc=/var/run/secrets/token.");
+                throw given.Flags.Invalid(
+                    "issuer-token-file",
+                    "must be URL=FILE, such as https://kubernetes.default.svc=/var/run/secrets/token."
+                );
             }
 
             paths = paths.SetItem(server.GetLeftPart(UriPartial.Authority), path);
@@ -230,20 +291,30 @@ internal static class SettingsLoader
 
         if (Inode.At(given.DataKeyFile) is { IsPipe: true })
         {
-            throw given.Flags.Invalid("data-key-file", "is a pipe, but it is read more than once: use a file in memory, such as one below /run.");
+            throw given.Flags.Invalid(
+                "data-key-file",
+                "is a pipe, but it is read more than once: use a file in memory, such as one below /run."
+            );
         }
 
         if (given.BackupTarget is not null && given.BackupKeyFile is null)
         {
-            throw new SettingsException("--backup-key-file is missing: with --data-key-file, backups must be encrypted too.");
+            throw new SettingsException(
+                "--backup-key-file is missing: with --data-key-file, backups must be encrypted too."
+            );
         }
     }
 
-    /// <summary>Checks flags that belong together. If any flag of the group is given, all of the group's <paramref name="required"/> flags must be given
-    /// too.</summary>
+    /// <summary>
+    /// Checks flags that belong together. If any flag of the group is given, all of the group's
+    /// <paramref name="required"/> flags must be given too.
+    /// </summary>
     private static void CheckTogether(FlagSet flags, string[] required, params string[] optional)
     {
-        if (required.Concat(optional).FirstOrDefault(flags.Has) is { } given && Array.Find(required, name => !flags.Has(name)) is { } missing)
+        if (
+            required.Concat(optional).FirstOrDefault(flags.Has) is { } given
+            && Array.Find(required, name => !flags.Has(name)) is { } missing
+        )
         {
             throw new SettingsException($"--{missing} is missing: {flags.SourceOf(given)} needs it.");
         }
@@ -253,12 +324,16 @@ internal static class SettingsLoader
     {
         foreach (ClientUrl url in listen.Where(url => url.IsTls != given.Flags.Has("tls-cert")))
         {
-            throw new SettingsException(url.IsTls
-                ? $"--listen {url} needs a certificate: give --tls-cert and --tls-key, or use http://."
-                : $"--listen {url} would not use the certificate in --tls-cert: use https://, also for every other address in --listen.");
+            throw new SettingsException(
+                url.IsTls
+                    ? $"--listen {url} needs a certificate: give --tls-cert and --tls-key, or use http://."
+                    : $"--listen {url} would not use the certificate in --tls-cert: use https://, also for every other address in --listen."
+            );
         }
 
-        return given.TlsCertificate is null ? null : new TlsPaths(given.TlsCertificate, given.TlsKey!, given.TlsClientCa);
+        return given.TlsCertificate is null
+            ? null
+            : new TlsPaths(given.TlsCertificate, given.TlsKey!, given.TlsClientCa);
     }
 
     private static ClientUrl[] Listen(FlagSet flags, ImmutableArray<string> urls, bool insecure)
@@ -275,7 +350,10 @@ internal static class SettingsLoader
             CheckBindable(flags, "listen", endpoints[i].Endpoint, insecure);
             if (endpoints[i].Endpoint is { Port: 0, Address: null })
             {
-                throw flags.Invalid("listen", "asks for a free port on localhost, which is two addresses: use 127.0.0.1 or [::1].");
+                throw flags.Invalid(
+                    "listen",
+                    "asks for a free port on localhost, which is two addresses: use 127.0.0.1 or [::1]."
+                );
             }
 
             if (endpoints.AsSpan(0, i).Contains(endpoints[i]) && endpoints[i].Endpoint.Port != 0)
@@ -288,16 +366,27 @@ internal static class SettingsLoader
     }
 
     private static ImmutableArray<string> MetricsListen(FlagSet flags, ImmutableArray<string> urls, int[] otherPorts) =>
-    [
-        .. urls.Select(text => ParseUrl(flags, "metrics-listen", text) switch
-        {
-            { IsTls: true } => throw flags.Invalid("metrics-listen", "has no TLS: use http://. With TLS, --listen serves health and metrics too."),
-            { Endpoint.IsBindable: false } => throw flags.Invalid("metrics-listen", "names a host: listen on an IP address or localhost."),
-            { Endpoint.Port: var port } when port == 0 || otherPorts.Contains(port)
-                => throw flags.Invalid("metrics-listen", "needs a port of its own: not 0, and none of --listen or --peer-listen."),
-            var url => url.ToString(),
-        }).Distinct(),
-    ];
+        [
+            .. urls.Select(text =>
+                    ParseUrl(flags, "metrics-listen", text) switch
+                    {
+                        { IsTls: true } => throw flags.Invalid(
+                            "metrics-listen",
+                            "has no TLS: use http://. With TLS, --listen serves health and metrics too."
+                        ),
+                        { Endpoint.IsBindable: false } => throw flags.Invalid(
+                            "metrics-listen",
+                            "names a host: listen on an IP address or localhost."
+                        ),
+                        { Endpoint.Port: var port } when port == 0 || otherPorts.Contains(port) => throw flags.Invalid(
+                            "metrics-listen",
+                            "needs a port of its own: not 0, and none of --listen or --peer-listen."
+                        ),
+                        var url => url.ToString(),
+                    }
+                )
+                .Distinct(),
+        ];
 
     private static HostPort PeerListen(FlagSet flags, string given, InitialMember? own, bool insecure)
     {
@@ -315,20 +404,30 @@ internal static class SettingsLoader
         {
             throw new SettingsException(
                 $"--peer-listen is missing: this node's address in --cluster, {text}, is not on loopback. Give the address to "
-                + "listen on.");
+                    + "listen on."
+            );
         }
 
         return endpoint;
     }
 
-    private static string PeerAdvertise(FlagSet flags, string given, InitialMember? own, HostPort peerListen, bool joins)
+    private static string PeerAdvertise(
+        FlagSet flags,
+        string given,
+        InitialMember? own,
+        HostPort peerListen,
+        bool joins
+    )
     {
         string address;
         if (given.Length > 0)
         {
             if (!HostPort.TryParse(given, out HostPort endpoint) || endpoint.Port == 0 || endpoint.IsEveryAddress)
             {
-                throw flags.Invalid("peer-advertise", "must be a HOST:PORT that other nodes can connect to, such as node1.example:7500.");
+                throw flags.Invalid(
+                    "peer-advertise",
+                    "must be a HOST:PORT that other nodes can connect to, such as node1.example:7500."
+                );
             }
 
             address = endpoint.ToString();
@@ -338,7 +437,8 @@ internal static class SettingsLoader
             if (joins && (peerListen.IsEveryAddress || peerListen.Port == 0))
             {
                 throw new SettingsException(
-                    $"--peer-advertise is missing: other nodes cannot connect to --peer-listen {peerListen}. Give the HOST:PORT where they reach this node.");
+                    $"--peer-advertise is missing: other nodes cannot connect to --peer-listen {peerListen}. Give the HOST:PORT where they reach this node."
+                );
             }
 
             address = peerListen.IsEveryAddress && own is not null ? own.PeerAddress : peerListen.ToString();
@@ -347,7 +447,8 @@ internal static class SettingsLoader
         if (own is not null && own.PeerAddress != address)
         {
             throw new SettingsException(
-                $"--cluster says {own.Name} is at {own.PeerAddress}, but --peer-advertise or --peer-listen says {address}: make them the same.");
+                $"--cluster says {own.Name} is at {own.PeerAddress}, but --peer-advertise or --peer-listen says {address}: make them the same."
+            );
         }
 
         return address;
@@ -366,29 +467,43 @@ internal static class SettingsLoader
         if (listen[0].Endpoint.IsEveryAddress)
         {
             throw new SettingsException(
-                $"--advertise is missing: --listen {listen[0]} means every address of this machine. Give the URL that clients should use.");
+                $"--advertise is missing: --listen {listen[0]} means every address of this machine. Give the URL that clients should use."
+            );
         }
 
         return listen[0].Endpoint.Port != 0 || isAlone
             ? listen[0].ToString()
-            : throw new SettingsException("--advertise is missing: with port 0 in --listen, other nodes cannot tell clients where this one is.");
+            : throw new SettingsException(
+                "--advertise is missing: with port 0 in --listen, other nodes cannot tell clients where this one is."
+            );
     }
 
     private static ServerSettings WithTimeouts(ServerSettings given)
     {
         int minMs = given.MinElectionTimeoutMs;
-        int maxMs = given.Flags.Has("election-timeout-max") ? given.MaxElectionTimeoutMs : Math.Min(2 * minMs, MaxElectionTimeoutMs);
-        int heartbeatMs = given.Flags.Has("heartbeat-interval") ? given.HeartbeatMs : Math.Min(given.HeartbeatMs, minMs / 3);
+        int maxMs = given.Flags.Has("election-timeout-max")
+            ? given.MaxElectionTimeoutMs
+            : Math.Min(2 * minMs, MaxElectionTimeoutMs);
+        int heartbeatMs = given.Flags.Has("heartbeat-interval")
+            ? given.HeartbeatMs
+            : Math.Min(given.HeartbeatMs, minMs / 3);
         if (minMs > maxMs)
         {
             throw new SettingsException(
-                $"--election-timeout-min ({minMs}ms) is above --election-timeout-max ({maxMs}ms): lower the first or raise the second.");
+                $"--election-timeout-min ({minMs}ms) is above --election-timeout-max ({maxMs}ms): lower the first or raise the second."
+            );
         }
 
         // Three heartbeats must fit in the election timeout, so that losing two does not trigger an election.
         return heartbeatMs > minMs / 3
-            ? throw new SettingsException($"--heartbeat-interval {heartbeatMs}ms is too long: use at most {minMs / 3}ms, or raise --election-timeout-min.")
-            : given with { HeartbeatMs = heartbeatMs, MaxElectionTimeoutMs = maxMs };
+            ? throw new SettingsException(
+                $"--heartbeat-interval {heartbeatMs}ms is too long: use at most {minMs / 3}ms, or raise --election-timeout-min."
+            )
+            : given with
+            {
+                HeartbeatMs = heartbeatMs,
+                MaxElectionTimeoutMs = maxMs,
+            };
     }
 
     private static void CheckPortsDiffer(FlagSet flags, ClientUrl[] listen, HostPort peerListen)
@@ -397,7 +512,8 @@ internal static class SettingsLoader
         {
             throw new SettingsException(
                 $"--listen and --peer-listen are both {peerListen}: clients and peers need separate "
-                + $"ports{(flags.Has("listen") ? "" : "; the default for clients is 7400")}.");
+                    + $"ports{(flags.Has("listen") ? "" : "; the default for clients is 7400")}."
+            );
         }
     }
 
@@ -405,19 +521,27 @@ internal static class SettingsLoader
     {
         if (!endpoint.IsBindable)
         {
-            throw flags.Invalid(name,
+            throw flags.Invalid(
+                name,
                 $"names the host {endpoint.Host}: listen on an IP address or localhost, and give others the name with "
-                + $"--{(name == "listen" ? "advertise" : "peer-advertise")}.");
+                    + $"--{(name == "listen" ? "advertise" : "peer-advertise")}."
+            );
         }
 
         if (!endpoint.IsLoopback && !insecure)
         {
             throw new SettingsException(
                 $"{flags.SourceOf(name)} {endpoint.Host} is open to other machines: use 127.0.0.1, or "
-                + $"{(name == "listen" ? "--tls-cert" : "--peer-tls-cert")}, or --insecure.");
+                    + $"{(name == "listen" ? "--tls-cert" : "--peer-tls-cert")}, or --insecure."
+            );
         }
     }
 
-    private static ClientUrl ParseUrl(FlagSet flags, string name, string url) => ClientUrl.TryParse(url, out ClientUrl parsed)
-        ? parsed : throw flags.Invalid(name, "has an invalid URL: use http://HOST:PORT or https://HOST:PORT, with a port up to 65535 and without a path.");
+    private static ClientUrl ParseUrl(FlagSet flags, string name, string url) =>
+        ClientUrl.TryParse(url, out ClientUrl parsed)
+            ? parsed
+            : throw flags.Invalid(
+                name,
+                "has an invalid URL: use http://HOST:PORT or https://HOST:PORT, with a port up to 65535 and without a path."
+            );
 }

@@ -12,12 +12,24 @@ internal static partial class SecurityLog
     [LoggerMessage(2703, LogLevel.Error, "The audit log {Path} cannot be written: {Why}")]
     public static partial void AuditFailed(ILogger logger, string path, string why);
 
-    [LoggerMessage(2701, LogLevel.Error, "The new certificate for {Purpose} in {Path} cannot be used, so the old one and the old CAs stay: {Why}")]
+    [LoggerMessage(
+        2701,
+        LogLevel.Error,
+        "The new certificate for {Purpose} in {Path} cannot be used, so the old one and the old CAs stay: {Why}"
+    )]
     public static partial void CertificateRefused(ILogger log, string purpose, string path, string why);
 
-    [LoggerMessage(2704, LogLevel.Warning, "The certificate for {Purpose} in {Path} is likely to be refused. It {Fault}")]
+    [LoggerMessage(
+        2704,
+        LogLevel.Warning,
+        "The certificate for {Purpose} in {Path} is likely to be refused. It {Fault}"
+    )]
     public static partial void CertificateFaulty(ILogger log, string purpose, string path, string fault);
 
-    [LoggerMessage(2706, LogLevel.Warning, "Refused the client at {Address} ({Suppressed} others since the last such line). Its certificate {Fault}")]
+    [LoggerMessage(
+        2706,
+        LogLevel.Warning,
+        "Refused the client at {Address} ({Suppressed} others since the last such line). Its certificate {Fault}"
+    )]
     public static partial void ClientRefused(ILogger log, string? address, int suppressed, string fault);
 }

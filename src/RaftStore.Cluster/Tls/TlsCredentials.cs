@@ -18,8 +18,10 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
 
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
-    /// <summary>The time at which any CA in the certificate's chain has expired, or all trusted CAs have expired, whichever comes first. Null if the files hold
-    /// no CA.</summary>
+    /// <summary>
+    /// The time at which any CA in the certificate's chain has expired, or all trusted CAs have expired, whichever
+    /// comes first. Null if the files hold no CA.
+    /// </summary>
     public DateTime? CaNotAfter => CaValidity?.NotAfter;
 
     /// <summary>The earlier of <see cref="NotAfter"/> and <see cref="CaNotAfter"/>.</summary>
@@ -28,14 +30,18 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     private Validity? CaValidity { get; init; }
 
     /// <summary>Reads the credentials from the text of PEM files.</summary>
-    /// <exception cref="CryptographicException">A certificate or key is missing or unsupported, or the key does not match the certificate.</exception>
+    /// <exception cref="CryptographicException">
+    /// A certificate or key is missing or unsupported, or the key does not match the certificate.
+    /// </exception>
     public static TlsCredentials Read(string certificate, string key, string? authorities)
     {
         X509Certificate2Collection chain = [];
         chain.ImportFromPem(certificate);
         if (chain is [var first, ..] && first.GetKeyAlgorithm() is not (RsaOid or EllipticCurveOid))
         {
-            throw new CryptographicException("Its type of key is not supported: use RSA or ECDSA, not Ed25519 or RSA-PSS");
+            throw new CryptographicException(
+                "Its type of key is not supported: use RSA or ECDSA, not Ed25519 or RSA-PSS"
+            );
         }
 
         if (key.Contains("BEGIN ENCRYPTED") || key.Contains(",ENCRYPTED"))
@@ -61,7 +67,9 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
         };
     }
 
-    /// <summary>Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
+    /// <summary>
+    /// Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.
+    /// </summary>
     public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
 
     /// <summary>Warns of the first expiry that is near, or of a certificate that is not valid yet.</summary>
@@ -84,9 +92,15 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
         return own.IsEnding(now) ? $"The certificate for {purpose} {own.DescribeEnd(now)}" : null;
     }
 
-    /// <remarks>Of the trusted CAs, only the one that expires last is considered, because the others may be left over from a CA rotation. In the certificate's
-    /// own chain, the expiry of every CA is considered.</remarks>
-    private static Validity? FindFirstExpiringCa(X509Certificate2 own, X509Certificate2Collection intermediates, X509Certificate2Collection trusted)
+    /// <remarks>
+    /// Of the trusted CAs, only the one that expires last is considered, because the others may be left over from a CA
+    /// rotation. In the certificate's own chain, the expiry of every CA is considered.
+    /// </remarks>
+    private static Validity? FindFirstExpiringCa(
+        X509Certificate2 own,
+        X509Certificate2Collection intermediates,
+        X509Certificate2Collection trusted
+    )
     {
         using X509Chain chain = new() { ChainPolicy = TrustAnchors.PolicyFor(trusted) };
         chain.ChainPolicy.ExtraStore.AddRange(intermediates);
@@ -103,10 +117,13 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     /// <summary>The period in which a certificate is valid, in UTC.</summary>
     private sealed record Validity(DateTime NotBefore, DateTime NotAfter)
     {
-        public static Validity Of(X509Certificate2 certificate) => new(certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
+        public static Validity Of(X509Certificate2 certificate) =>
+            new(certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
 
-        /// <summary>True in the last fifth of the period, but for at most <see cref="MaxNotice"/>. By default, cert-manager renews a certificate when a third
-        /// is left, so a warning means that a renewal was missed.</summary>
+        /// <summary>
+        /// True in the last fifth of the period, but for at most <see cref="MaxNotice"/>. By default, cert-manager
+        /// renews a certificate when a third is left, so a warning means that a renewal was missed.
+        /// </summary>
         public bool IsEnding(DateTime now) => NotAfter - now < MaxNotice && NotAfter - now < (NotAfter - NotBefore) / 5;
 
         public string DescribeEnd(DateTime now) => $"{(now < NotAfter ? "expires" : "expired")} at {NotAfter:u}";

@@ -3,12 +3,16 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Loads certificates from files, and reloads them on change. If a new file is invalid, the error is logged and the old certificates stay in
-/// use.</summary>
+/// <summary>
+/// Loads certificates from files, and reloads them on change. If a new file is invalid, the error is logged and the old
+/// certificates stay in use.
+/// </summary>
 internal sealed class TlsFiles : IDisposable
 {
-    /// <summary>How often the files are reread. The files' contents are compared, because the files are small and modification times are unreliable for
-    /// symbolic links.</summary>
+    /// <summary>
+    /// How often the files are reread. The files' contents are compared, because the files are small and modification
+    /// times are unreliable for symbolic links.
+    /// </summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
     private readonly Lock _looking = new();
@@ -21,7 +25,9 @@ internal sealed class TlsFiles : IDisposable
     private DateTime _retryAt = DateTime.MaxValue;
     private TlsCredentials _current;
 
-    /// <summary>Why the other side is likely to refuse the certificate in use; null if there is no known reason.</summary>
+    /// <summary>
+    /// Why the other side is likely to refuse the certificate in use; null if there is no known reason.
+    /// </summary>
     private volatile string? _fault;
 
     /// <summary>Why the files that are there now were not loaded; null if they are in use.</summary>
@@ -29,10 +35,18 @@ internal sealed class TlsFiles : IDisposable
 
     /// <summary>Reads the files.</summary>
     /// <param name="purpose">The certificates' purpose as shown in messages: "clients" or "nodes".</param>
-    /// <param name="findFaults">Lists why the other side would reject the new credentials. The callback receives the new credentials and the current
-    /// credentials.</param>
+    /// <param name="findFaults">
+    /// Lists why the other side would reject the new credentials. The callback receives the new credentials and the
+    /// current credentials.
+    /// </param>
     /// <exception cref="SettingsException">A file cannot be read, or its content is invalid.</exception>
-    public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, Supervisor supervisor, ILogger log)
+    public TlsFiles(
+        TlsPaths paths,
+        string purpose,
+        Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults,
+        Supervisor supervisor,
+        ILogger log
+    )
     {
         Trust = new CaTrustMonitor(grace: 2 * ReloadInterval, supervisor);
         _findFaults = findFaults;
@@ -46,7 +60,9 @@ internal sealed class TlsFiles : IDisposable
         }
         catch (Exception e) when (IsBadFile(e))
         {
-            throw new SettingsException($"The certificate for {purpose} cannot be used: {Describe(e)} Check {FileNames}.");
+            throw new SettingsException(
+                $"The certificate for {purpose} cannot be used: {Describe(e)} Check {FileNames}."
+            );
         }
 
         Trust.Replace(_current.Authorities);
@@ -63,7 +79,9 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>What the certificates are for, "clients" or "nodes".</summary>
     public string Purpose { get; }
 
-    /// <summary>The certificates in use. Do not cache the value across connections, because the certificates may be reloaded.</summary>
+    /// <summary>
+    /// The certificates in use. Do not cache the value across connections, because the certificates may be reloaded.
+    /// </summary>
     public TlsCredentials Current => Volatile.Read(ref _current);
 
     /// <summary>Closes connections whose CA is no longer trusted.</summary>
@@ -128,8 +146,8 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = _seen.Parse();
             CheckDates(next);
 
-            // Reject the new certificate only for validation errors that the current certificate does not have. Some validation errors are harmless: for
-            // example, the certificate may lack a host name that no client uses.
+            // Reject the new certificate only for validation errors that the current certificate does not have. Some
+            // validation errors are harmless: for example, the certificate may lack a host name that no client uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");
@@ -140,7 +158,12 @@ internal sealed class TlsFiles : IDisposable
             _warned = default;
             _refusal = null;
             _fault = _findFaults(next, null).FirstOrDefault();
-            SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
+            SecurityLog.CertificateInUse(
+                _log,
+                Purpose,
+                _current.Certificate.TargetCertificate.Subject,
+                _current.NotAfter
+            );
         }
         catch (Exception e) when (IsBadFile(e))
         {
@@ -182,7 +205,12 @@ internal sealed class TlsFiles : IDisposable
     }
 
     private static bool IsBadFile(Exception e) =>
-        e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException or NotSupportedException;
+        e
+            is IOException
+                or UnauthorizedAccessException
+                or CryptographicException
+                or ArgumentException
+                or NotSupportedException;
 
     private static string Describe(Exception e) => e.Message.TrimEnd('.') + ".";
 
@@ -192,7 +220,11 @@ internal sealed class TlsFiles : IDisposable
     private sealed record PemTexts(string Certificate, string Key, string? Authorities)
     {
         public static PemTexts Read(TlsPaths paths) =>
-            new(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), paths.Authorities is null ? null : File.ReadAllText(paths.Authorities));
+            new(
+                File.ReadAllText(paths.Certificate),
+                File.ReadAllText(paths.Key),
+                paths.Authorities is null ? null : File.ReadAllText(paths.Authorities)
+            );
 
         public TlsCredentials Parse() => TlsCredentials.Read(Certificate, Key, Authorities);
     }

@@ -1,7 +1,9 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>How long to wait before reconnecting. The wait doubles from a minimum to a maximum. Random jitter shortens each wait by up to half, so that the
-/// nodes of a cluster do not all connect at the same time.</summary>
+/// <summary>
+/// How long to wait before reconnecting. The wait doubles from a minimum to a maximum. Random jitter shortens each wait
+/// by up to half, so that the nodes of a cluster do not all connect at the same time.
+/// </summary>
 /// <param name="minMs">The shortest wait, in milliseconds.</param>
 /// <param name="maxMs">The longest wait, in milliseconds.</param>
 /// <param name="draw">Returns random numbers from 0 to below 1.</param>

@@ -2,16 +2,28 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Accepts only one process for each member. Two processes with copies of one data directory would vote and acknowledge entries independently, and
-/// acknowledged writes could be lost. This class opens no connections itself. Thread-safe.</summary>
-/// <param name="probe">Asks for a member at an address, and may block. Returns null if the member does not respond there.</param>
+/// <summary>
+/// Accepts only one process for each member. Two processes with copies of one data directory would vote and acknowledge
+/// entries independently, and acknowledged writes could be lost. This class opens no connections itself. Thread-safe.
+/// </summary>
+/// <param name="probe">
+/// Asks for a member at an address, and may block. Returns null if the member does not respond there.
+/// </param>
 /// <param name="disconnect">Closes all connections with a member. Must not block.</param>
-internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, Action<NodeId> disconnect, TimeProvider time, ILogger log)
+internal sealed class DuplicateGuard(
+    Func<Member, string, PeerProcess?> probe,
+    Action<NodeId> disconnect,
+    TimeProvider time,
+    ILogger log
+)
 {
     /// <summary>How many refused processes are remembered: enough for several copies of a whole cluster.</summary>
     private const int MaxRefused = 64;
 
-    /// <summary>How long a duplicate is reported after its last attempt. It exits once it is refused, and an operator needs time to look.</summary>
+    /// <summary>
+    /// How long a duplicate is reported after its last attempt. It exits once it is refused, and an operator needs time
+    /// to look.
+    /// </summary>
     private static readonly TimeSpan ReportPeriod = TimeSpan.FromMinutes(5);
 
     private readonly Lock _gate = new();
@@ -30,14 +42,24 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         {
             lock (_gate)
             {
-                return [.. _refused.Where(refusal => time.GetElapsedTime(refusal.Timestamp) < ReportPeriod).Select(refusal => refusal.Peer).Distinct()];
+                return
+                [
+                    .. _refused
+                        .Where(refusal => time.GetElapsedTime(refusal.Timestamp) < ReportPeriod)
+                        .Select(refusal => refusal.Peer)
+                        .Distinct(),
+                ];
             }
         }
     }
 
-    /// <summary>Decides whether a process may act as a member. The call blocks for one probe if another process may still run.</summary>
+    /// <summary>
+    /// Decides whether a process may act as a member. The call blocks for one probe if another process may still run.
+    /// </summary>
     /// <param name="newcomer">The other side of a handshake, whichever side has dialled.</param>
-    /// <param name="remote">Where the connection comes from. It tells two processes apart if both advertise the same address.</param>
+    /// <param name="remote">
+    /// Where the connection comes from. It tells two processes apart if both advertise the same address.
+    /// </param>
     /// <param name="contact">The connections that this node has with the member.</param>
     /// <exception cref="HandshakeException">The process is refused.</exception>
     public void Admit(Member member, PeerProcess newcomer, string remote, PeerContact contact)
@@ -45,7 +67,8 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         PeerProcess first;
         lock (_gate)
         {
-            // A duplicate lacks what the first process has done since the copy. It must not take over while the first one restarts.
+            // A duplicate lacks what the first process has done since the copy. It must not take over while the first
+            // one restarts.
             if (_refused.Find(refusal => refusal.IsOf(member, newcomer)) is { } known)
             {
                 throw Refuse(member, newcomer, known.Peer);
@@ -64,24 +87,39 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         {
             if (responder?.IsSame(newcomer) == false)
             {
-                throw Refuse(member, newcomer, new DuplicateProcess(member.Name, first.Address, first.HasAddressOf(newcomer) ? remote : newcomer.Address));
+                throw Refuse(
+                    member,
+                    newcomer,
+                    new DuplicateProcess(
+                        member.Name,
+                        first.Address,
+                        first.HasAddressOf(newcomer) ? remote : newcomer.Address
+                    )
+                );
             }
 
-            // A slow process can miss a probe. It counts as gone only once its connections have ended, or have been silent for too long.
+            // A slow process can miss a probe. It counts as gone only once its connections have ended, or have been
+            // silent for too long.
             PeerProcess current = AcceptedFor(member);
             bool mayRun = responder is null && contact == PeerContact.Incoming && current.IsOtherIncarnation(newcomer);
             bool isOvertaken = current.Incarnation != first.Incarnation && !current.IsSame(newcomer);
             if (mayRun || isOvertaken)
             {
-                throw new HandshakeException($"another process of {member.Name}, at {current.Address}, is still connected", HandshakeRefusal.Busy);
+                throw new HandshakeException(
+                    $"another process of {member.Name}, at {current.Address}, is still connected",
+                    HandshakeRefusal.Busy
+                );
             }
 
             Accept(member, newcomer);
         }
     }
 
-    /// <summary>Records that a member's directory is refused as an older copy, until another process of the member is accepted. A clone's directory is refused
-    /// too, so only the accepted process or its successor at the same address is believed.</summary>
+    /// <summary>
+    /// Records that a member's directory is refused as an older copy, until another process of the member is accepted.
+    /// A clone's directory is refused too, so only the accepted process or its successor at the same address is
+    /// believed.
+    /// </summary>
     public void NoteOlderCopy(Member member, PeerProcess sender, PeerContact contact)
     {
         lock (_gate)
@@ -113,8 +151,11 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         }
     }
 
-    /// <summary>A node that has just started knows no process yet, and prefers the one at the address in the member list.</summary>
-    private PeerProcess AcceptedFor(Member member) => _accepted.GetValueOrDefault(member.Id, new PeerProcess(0, member.PeerAddress));
+    /// <summary>
+    /// A node that has just started knows no process yet, and prefers the one at the address in the member list.
+    /// </summary>
+    private PeerProcess AcceptedFor(Member member) =>
+        _accepted.GetValueOrDefault(member.Id, new PeerProcess(0, member.PeerAddress));
 
     private void Accept(Member member, PeerProcess newcomer)
     {
@@ -148,7 +189,8 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         _refused.Add(new Refusal(member.Id, process, duplicate, time.GetTimestamp()));
         return new HandshakeException(
             $"the process at {duplicate.RefusedAddress} claimed to be {member.Name} while {member.Name} ran at {duplicate.Address}",
-            HandshakeRefusal.Duplicate);
+            HandshakeRefusal.Duplicate
+        );
     }
 
     private sealed record Refusal(NodeId Member, PeerProcess Process, DuplicateProcess Peer, long Timestamp)
@@ -162,17 +204,22 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
 internal sealed record DuplicateProcess(string Name, string Address, string RefusedAddress);
 
 /// <summary>One run of a member's program.</summary>
-/// <param name="Incarnation">See <see cref="HandshakeResponse.Incarnation"/>; 0 if unknown, as for a member that has not connected yet.</param>
+/// <param name="Incarnation">
+/// See <see cref="HandshakeResponse.Incarnation"/>; 0 if unknown, as for a member that has not connected yet.
+/// </param>
 /// <param name="Address">The peer address that the process advertised, or at which it was reached.</param>
 internal readonly record struct PeerProcess(ulong Incarnation, string Address)
 {
     /// <summary>Compares the incarnations if both are known, and otherwise the addresses.</summary>
-    public bool IsSame(PeerProcess other) => Incarnation != 0 && other.Incarnation != 0 ? Incarnation == other.Incarnation : HasAddressOf(other);
+    public bool IsSame(PeerProcess other) =>
+        Incarnation != 0 && other.Incarnation != 0 ? Incarnation == other.Incarnation : HasAddressOf(other);
 
     /// <summary>True if both incarnations are known, and differ.</summary>
-    public bool IsOtherIncarnation(PeerProcess other) => Incarnation != 0 && other.Incarnation != 0 && Incarnation != other.Incarnation;
+    public bool IsOtherIncarnation(PeerProcess other) =>
+        Incarnation != 0 && other.Incarnation != 0 && Incarnation != other.Incarnation;
 
-    public bool HasAddressOf(PeerProcess other) => string.Equals(Address, other.Address, StringComparison.OrdinalIgnoreCase);
+    public bool HasAddressOf(PeerProcess other) =>
+        string.Equals(Address, other.Address, StringComparison.OrdinalIgnoreCase);
 }
 
 /// <summary>Which connections a node has with a peer.</summary>
@@ -181,9 +228,14 @@ internal enum PeerContact
     /// <summary>No connection is open.</summary>
     None,
 
-    /// <summary>Only this node's own connection is open. Such a connection stays open even if the peer is frozen.</summary>
+    /// <summary>
+    /// Only this node's own connection is open. Such a connection stays open even if the peer is frozen.
+    /// </summary>
     Outgoing,
 
-    /// <summary>A connection from the peer is open, so the peer has sent something within <see cref="PeerLimits.SilenceTimeoutMs"/>.</summary>
+    /// <summary>
+    /// A connection from the peer is open, so the peer has sent something within
+    /// <see cref="PeerLimits.SilenceTimeoutMs"/>.
+    /// </summary>
     Incoming,
 }

@@ -2,27 +2,44 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Splits the bytes of one connection into frames. Frames are slices of a shared buffer (a chunk). Buffers are never reused, because the receiver may
-/// keep a reference to a frame. Not thread-safe.</summary>
-/// <remarks>A keep-alive consists of four zero bytes between frames. Memory is allocated only as bytes arrive. The declared length is not trusted, because an
-/// attacker could declare a huge frame with four bytes.</remarks>
+/// <summary>
+/// Splits the bytes of one connection into frames. Frames are slices of a shared buffer (a chunk). Buffers are never
+/// reused, because the receiver may keep a reference to a frame. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// A keep-alive consists of four zero bytes between frames. Memory is allocated only as bytes arrive. The declared
+/// length is not trusted, because an attacker could declare a huge frame with four bytes.
+/// </remarks>
 /// <param name="deliver">Receives a frame. Returns null if the frame is valid, and an error message otherwise.</param>
 /// <param name="maxLengthBytes">The longest frame accepted.</param>
 /// <param name="memory">A limit for long frames, shared with other connections; null for no such limit.</param>
-internal sealed class FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver, int maxLengthBytes = PeerFrames.MaxLengthBytes,
-    FrameMemoryLimit? memory = null) : IDisposable
+internal sealed class FrameSplitter(
+    Func<ReadOnlyMemory<byte>, string?> deliver,
+    int maxLengthBytes = PeerFrames.MaxLengthBytes,
+    FrameMemoryLimit? memory = null
+) : IDisposable
 {
-    /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
+    /// <summary>
+    /// Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest
+    /// generation.
+    /// </summary>
     public const int ChunkBytes = 64 << 10;
 
-    /// <summary>The longest frame that is received into a shared buffer (a chunk). A frame that is too long to share a buffer gets its own.</summary>
+    /// <summary>
+    /// The longest frame that is received into a shared buffer (a chunk). A frame that is too long to share a buffer
+    /// gets its own.
+    /// </summary>
     public const int MaxSharedFrameBytes = 16 << 10;
 
-    /// <summary>The initial buffer size for a long frame. The initial buffer is large enough for a typical frame: 256 KiB of entries and a header. For a longer
-    /// frame, the buffer doubles whenever it is full, and the bytes are copied.</summary>
+    /// <summary>
+    /// The initial buffer size for a long frame. The initial buffer is large enough for a typical frame: 256 KiB of
+    /// entries and a header. For a longer frame, the buffer doubles whenever it is full, and the bytes are copied.
+    /// </summary>
     public const int MaxFirstBytes = 272 << 10;
 
-    /// <summary>The receive buffer is replaced when it has less free space than this, to avoid many small reads from the socket.</summary>
+    /// <summary>
+    /// The receive buffer is replaced when it has less free space than this, to avoid many small reads from the socket.
+    /// </summary>
     private const int MinFreeBytes = 8 << 10;
 
     private byte[] _chunk = GC.AllocateUninitializedArray<byte>(ChunkBytes);
@@ -55,8 +72,12 @@ internal sealed class FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver,
         return _chunk.AsSpan(_end);
     }
 
-    /// <summary>Consumes the bytes that were written to the buffer, and delivers every frame that is now complete.</summary>
-    /// <returns>An error message if the bytes are invalid; otherwise null. After an error, the connection must be closed.</returns>
+    /// <summary>
+    /// Consumes the bytes that were written to the buffer, and delivers every frame that is now complete.
+    /// </summary>
+    /// <returns>
+    /// An error message if the bytes are invalid; otherwise null. After an error, the connection must be closed.
+    /// </returns>
     public string? Advance(int count)
     {
         if (_own is null)

@@ -5,8 +5,10 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Reads and writes the messages before the first frame. The peer is not trusted yet, so each message's length is checked against a small limit before
-/// memory is allocated.</summary>
+/// <summary>
+/// Reads and writes the messages before the first frame. The peer is not trusted yet, so each message's length is
+/// checked against a small limit before memory is allocated.
+/// </summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -42,7 +44,9 @@ internal static class HandshakeFrames
 
     /// <summary>Reads one message.</summary>
     /// <param name="maxLength">The longest message accepted, in bytes.</param>
-    /// <param name="timeoutMs">Timeout for the whole message. Receiving part of the message does not reset the timeout.</param>
+    /// <param name="timeoutMs">
+    /// Timeout for the whole message. Receiving part of the message does not reset the timeout.
+    /// </param>
     /// <returns>Null if the other side closed before the first byte.</returns>
     /// <exception cref="HandshakeException">The bytes are not a message, or did not arrive in time.</exception>
     /// <exception cref="System.Net.Sockets.SocketException">The connection broke.</exception>
@@ -84,9 +88,18 @@ internal static class HandshakeFrames
     public static HandshakeRequest? ReadRequest(PeerSocket socket, int timeoutMs) =>
         Read(socket, MaxRequestBytes, timeoutMs) is { } bytes ? Parse<HandshakeRequest>(bytes) : null;
 
-    /// <summary>Sends a handshake request, and reads its response. The timeout applies to each of the two steps.</summary>
-    /// <exception cref="HandshakeException">The message is not a response, or the other side closed the connection without responding.</exception>
-    public static HandshakeResponse Ask(PeerSocket socket, HandshakeRequest request, int timeoutMs, int maxResponseBytes)
+    /// <summary>
+    /// Sends a handshake request, and reads its response. The timeout applies to each of the two steps.
+    /// </summary>
+    /// <exception cref="HandshakeException">
+    /// The message is not a response, or the other side closed the connection without responding.
+    /// </exception>
+    public static HandshakeResponse Ask(
+        PeerSocket socket,
+        HandshakeRequest request,
+        int timeoutMs,
+        int maxResponseBytes
+    )
     {
         socket.SendAll(Encode(request), timeoutMs);
         return ParseResponse(Read(socket, maxResponseBytes, timeoutMs));
@@ -95,10 +108,13 @@ internal static class HandshakeFrames
     /// <summary>Parses the result of <see cref="Read"/> as a handshake response.</summary>
     /// <inheritdoc cref="Ask" path="/exception"/>
     public static HandshakeResponse ParseResponse(byte[]? message) =>
-        Parse<HandshakeResponse>(message ?? throw new HandshakeException("the connection was closed without a response"));
+        Parse<HandshakeResponse>(
+            message ?? throw new HandshakeException("the connection was closed without a response")
+        );
 
     private static T Parse<T>(byte[] bytes)
-        where T : class => ProtobufMessages.TryParse<T>(bytes) ?? throw new HandshakeException("the handshake cannot be read");
+        where T : class =>
+        ProtobufMessages.TryParse<T>(bytes) ?? throw new HandshakeException("the handshake cannot be read");
 
     private static bool Fill(PeerSocket socket, Span<byte> target, long deadlineMs, bool mayEnd)
     {

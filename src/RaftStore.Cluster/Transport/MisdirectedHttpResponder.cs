@@ -3,13 +3,18 @@ using System.Text;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Responds to HTTP clients that use the peer port by mistake, so that they get an explanation instead of a closed connection.</summary>
+/// <summary>
+/// Responds to HTTP clients that use the peer port by mistake, so that they get an explanation instead of a closed
+/// connection.
+/// </summary>
 internal static class MisdirectedHttpResponder
 {
     private const int MaxMethodLength = 7;
 
-    /// <summary>How many bytes of a request to read before the connection is closed. If a connection is closed with unread request data, the client may never
-    /// receive the response.</summary>
+    /// <summary>
+    /// How many bytes of a request to read before the connection is closed. If a connection is closed with unread
+    /// request data, the client may never receive the response.
+    /// </summary>
     private const int MaxDrainedBytes = 64 << 10;
 
     private static readonly byte[] Response = Format();
@@ -27,7 +32,7 @@ internal static class MisdirectedHttpResponder
     {
         socket.SendAll(Response, (int)Math.Max(1, deadlineMs - Environment.TickCount64));
         Span<byte> rest = stackalloc byte[4 << 10];
-        for (int drained = 0; drained < MaxDrainedBytes && deadlineMs - Environment.TickCount64 is > 0 and var leftMs;)
+        for (int drained = 0; drained < MaxDrainedBytes && deadlineMs - Environment.TickCount64 is > 0 and var leftMs; )
         {
             int count = socket.Receive(rest, (int)leftMs);
             if (count <= 0)
@@ -41,13 +46,17 @@ internal static class MisdirectedHttpResponder
 
     private static byte[] Format()
     {
-        byte[] body = Encoding.ASCII.GetBytes("""
+        byte[] body = Encoding.ASCII.GetBytes(
+            """
             {"type":"urn:raftstore:error:invalid-request","title":"The request is malformed","status":400,
             "detail":"This port is for the other nodes of the cluster. Clients use the node's --listen address, such as http://127.0.0.1:7400.",
             "outcome":"not-applied"}
-            """.ReplaceLineEndings(""));
-        string head = string.Create(CultureInfo.InvariantCulture,
-            $"HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\nContent-Length: {body.Length}\r\nConnection: close\r\n\r\n");
+            """.ReplaceLineEndings("")
+        );
+        string head = string.Create(
+            CultureInfo.InvariantCulture,
+            $"HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\nContent-Length: {body.Length}\r\nConnection: close\r\n\r\n"
+        );
         return [.. Encoding.ASCII.GetBytes(head), .. body];
     }
 }

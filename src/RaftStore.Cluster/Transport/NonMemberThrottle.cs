@@ -1,10 +1,14 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Limits a non-member's frame rate, so that it cannot take event loop time from the members. Not thread-safe.</summary>
+/// <summary>
+/// Limits a non-member's frame rate, so that it cannot take event loop time from the members. Not thread-safe.
+/// </summary>
 internal sealed class NonMemberThrottle
 {
-    /// <summary>The maximum frames per second on one connection. The limit must not slow down a new leader that is missing from this node's member
-    /// list.</summary>
+    /// <summary>
+    /// The maximum frames per second on one connection. The limit must not slow down a new leader that is missing from
+    /// this node's member list.
+    /// </summary>
     public const int MaxFrames = 1000;
 
     private const int WindowMs = 1000;

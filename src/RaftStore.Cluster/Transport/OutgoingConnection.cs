@@ -4,17 +4,30 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>One channel to one peer. A dedicated thread connects, performs the handshake, sends queued frames, and reconnects when the connection is lost.
-/// <see cref="Send"/> never blocks.</summary>
-/// <remarks> If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at once are queued. A direct
-/// send saves a thread wake-up. All other frames are queued, and the channel's thread sends them in batches. On two cores, a 300-byte round trip over loopback
-/// takes 18–23 µs of CPU time with direct sends. Queuing every frame raises the CPU time to 38–43 µs. </remarks>
+/// <summary>
+/// One channel to one peer. A dedicated thread connects, performs the handshake, sends queued frames, and reconnects
+/// when the connection is lost. <see cref="Send"/> never blocks.
+/// </summary>
+/// <remarks>
+/// If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at
+/// once are queued. A direct send saves a thread wake-up. All other frames are queued, and the channel's thread sends
+/// them in batches. On two cores, a 300-byte round trip over loopback takes 18–23 µs of CPU time with direct sends.
+/// Queuing every frame raises the CPU time to 38–43 µs.
+/// </remarks>
 /// <param name="peer">The member to reach.</param>
-/// <param name="findAddresses">Addresses to try, the most likely first; at least one. Called before every attempt.</param>
+/// <param name="findAddresses">
+/// Addresses to try, the most likely first; at least one. Called before every attempt.
+/// </param>
 /// <param name="statusOf">Returns a suffix for log messages that marks a peer as a non-member.</param>
 /// <param name="setting">The options shared by all channels of the node.</param>
-internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> findAddresses,
-    Func<NodeId, string> statusOf, OutgoingConnectionOptions setting) : IDisposable
+internal sealed class OutgoingConnection(
+    PeerIdentity self,
+    Member peer,
+    PeerChannel channel,
+    Func<IReadOnlyList<string>> findAddresses,
+    Func<NodeId, string> statusOf,
+    OutgoingConnectionOptions setting
+) : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly AutoResetEvent _wake = new(initialState: false);
@@ -33,8 +46,15 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
     private bool _isStopped;
     private bool _mayBeOver;
 
-    /// <summary>The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read this property.</summary>
-    public string? LastAddress { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+    /// <summary>
+    /// The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read
+    /// this property.
+    /// </summary>
+    public string? LastAddress
+    {
+        get => Volatile.Read(ref field);
+        private set => Volatile.Write(ref field, value);
+    }
 
     /// <summary>True from the handshake until the connection is found to be lost.</summary>
     public bool IsConnected
@@ -50,7 +70,13 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
 
     /// <summary>Begins to connect.</summary>
     public void Start() =>
-        _thread = setting.Supervisor.StartThread(Job.PeerSender, $"to {peer.Name} {channel}", Run, _ => GiveUp("an unexpected error"), PeerLimits.StackBytes);
+        _thread = setting.Supervisor.StartThread(
+            Job.PeerSender,
+            $"to {peer.Name} {channel}",
+            Run,
+            _ => GiveUp("an unexpected error"),
+            PeerLimits.StackBytes
+        );
 
     /// <summary>Sends or queues a frame. Never blocks.</summary>
     /// <returns>False if the frame was dropped.</returns>
@@ -87,8 +113,10 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
         return true;
     }
 
-    /// <summary>Reconnects without waiting for the backoff, because the peer is known to be alive. Also checks whether the current connection is stale, as it
-    /// is after the peer restarts.</summary>
+    /// <summary>
+    /// Reconnects without waiting for the backoff, because the peer is known to be alive. Also checks whether the
+    /// current connection is stale, as it is after the peer restarts.
+    /// </summary>
     public void Probe()
     {
         lock (_gate)
@@ -161,8 +189,8 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
             long connectedMs = Environment.TickCount64;
             string why = SendUntilLost(socket, address);
 
-            // Always reset the control channel's backoff. If the backoff kept growing, a few broken connections could delay heartbeats long enough to trigger
-            // an election.
+            // Always reset the control channel's backoff. If the backoff kept growing, a few broken connections could
+            // delay heartbeats long enough to trigger an election.
             if (channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
@@ -195,8 +223,10 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
         }
     }
 
-    /// <summary>Reconnects with the new certificates, so that the old CA can be removed. No frame is lost. New frames wait in the queue until the peer has read
-    /// all data from the old connection.</summary>
+    /// <summary>
+    /// Reconnects with the new certificates, so that the old CA can be removed. No frame is lost. New frames wait in
+    /// the queue until the peer has read all data from the old connection.
+    /// </summary>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Renew(ref PeerSocket socket, string address)
     {
@@ -207,7 +237,11 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
             _queue.Gather(_pieces);
         }
 
-        if (Drain(socket, staysSending: true) is not null || !socket.TryFinish(_limits.StallTimeoutMs) || TryConnect(address) is not { } next)
+        if (
+            Drain(socket, staysSending: true) is not null
+            || !socket.TryFinish(_limits.StallTimeoutMs)
+            || TryConnect(address) is not { } next
+        )
         {
             return "it could not be opened again with the new certificates";
         }
@@ -260,8 +294,12 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
         }
     }
 
-    /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
-    /// <param name="staysSending">True to keep other threads from sending after this method returns, by leaving <see cref="_isSending"/> set.</param>
+    /// <summary>
+    /// Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.
+    /// </summary>
+    /// <param name="staysSending">
+    /// True to keep other threads from sending after this method returns, by leaving <see cref="_isSending"/> set.
+    /// </param>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Drain(PeerSocket socket, bool staysSending = false)
     {
@@ -332,8 +370,11 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
         }
     }
 
-    /// <summary>Waits for the reconnect backoff. If the peer is known to be alive, the wait ends early, but never before the minimum backoff. Without a minimum
-    /// wait, two nodes that keep closing each other's connections would reconnect in a tight loop.</summary>
+    /// <summary>
+    /// Waits for the reconnect backoff. If the peer is known to be alive, the wait ends early, but never before the
+    /// minimum backoff. Without a minimum wait, two nodes that keep closing each other's connections would reconnect in
+    /// a tight loop.
+    /// </summary>
     private void WaitToRedial(int delayMs)
     {
         long startMs = Environment.TickCount64;
@@ -360,5 +401,11 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
 /// <param name="Admit">See <see cref="PeerTransport.Admit"/>.</param>
 /// <param name="Accepted">Called with a peer's handshake response once the peer has accepted a connection.</param>
 internal sealed record OutgoingConnectionOptions(
-    PeerLimits Limits, PeerSockets Sockets, PeerCallbacks Events, Action<NodeId, PeerProcess, string> Admit, Action<NodeId, HandshakeResponse> Accepted,
-    Supervisor Supervisor, ILogger Log);
+    PeerLimits Limits,
+    PeerSockets Sockets,
+    PeerCallbacks Events,
+    Action<NodeId, PeerProcess, string> Admit,
+    Action<NodeId, HandshakeResponse> Accepted,
+    Supervisor Supervisor,
+    ILogger Log
+);

@@ -10,8 +10,13 @@ internal interface IBootstrapHandler
     /// <summary>The peer address of an initial member; null for an unknown name.</summary>
     string? AddressOf(string name);
 
-    /// <summary>Handles an initial member's status, and returns this node's status. Blocks while the identity is written to disk.</summary>
-    /// <exception cref="HandshakeException">The message is not a status from this sender, or this bootstrap attempt has ended.</exception>
+    /// <summary>
+    /// Handles an initial member's status, and returns this node's status. Blocks while the identity is written to
+    /// disk.
+    /// </summary>
+    /// <exception cref="HandshakeException">
+    /// The message is not a status from this sender, or this bootstrap attempt has ended.
+    /// </exception>
     byte[] Respond(string sender, byte[] message);
 }
 
@@ -23,20 +28,36 @@ internal interface IMemberTransport
     /// <summary>The members as of the last applied entry.</summary>
     Configuration Members { get; }
 
-    /// <summary>Checks, at the end of a handshake, that no other process runs as this peer. May block; see <see cref="DuplicateGuard.Admit"/>.</summary>
+    /// <summary>
+    /// Checks, at the end of a handshake, that no other process runs as this peer. May block; see
+    /// <see cref="DuplicateGuard.Admit"/>.
+    /// </summary>
     /// <exception cref="HandshakeException">The process is refused.</exception>
     void Admit(NodeId peer, PeerProcess process, string remote);
 }
 
-/// <summary>Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or the running node. Rejected
-/// connections are closed and counted.</summary>
+/// <summary>
+/// Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or
+/// the running node. Rejected connections are closed and counted.
+/// </summary>
 /// <param name="self">The identity that this node uses until it belongs to a cluster.</param>
-/// <param name="describe">Builds this node's response to a probe. The callback receives the name of the probing node, and its peer address if it
-/// searches for peers.</param>
+/// <param name="describe">
+/// Builds this node's response to a probe. The callback receives the name of the probing node, and its peer address if
+/// it searches for peers.
+/// </param>
 /// <param name="sockets">Opens and counts connections.</param>
-internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
+internal sealed class PeerAcceptor(
+    PeerIdentity self,
+    Func<string, string, PeerInfo> describe,
+    PeerLimits limits,
+    PeerSockets sockets,
+    ILogger log
+)
 {
-    /// <summary>The maximum number of concurrent bootstrap connections, including connections from unknown nodes. Further connections are closed.</summary>
+    /// <summary>
+    /// The maximum number of concurrent bootstrap connections, including connections from unknown nodes. Further
+    /// connections are closed.
+    /// </summary>
     private const int MaxBootstrapConnections = BootstrapCodec.MaxInitialMembers + 8;
 
     /// <summary>Limits how often refused connections are logged.</summary>
@@ -50,15 +71,19 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     /// <summary>The handler for new bootstrap connections; null while they are refused.</summary>
     public IBootstrapHandler? Bootstrap => Volatile.Read(ref _bootstrap);
 
-    /// <summary>Passes bootstrap connections to this handler from now on. Until this method is called, bootstrap connections are refused with a retryable
-    /// error.</summary>
+    /// <summary>
+    /// Passes bootstrap connections to this handler from now on. Until this method is called, bootstrap connections are
+    /// refused with a retryable error.
+    /// </summary>
     public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
 
     /// <summary>Refuses bootstrap connections from now on. The refusal is retryable.</summary>
     public void CloseBootstrap() => Volatile.Write(ref _bootstrap, null);
 
-    /// <summary>Passes the connections of members to this transport from now on. Until this method is called, members' connections are refused with a retryable
-    /// error.</summary>
+    /// <summary>
+    /// Passes the connections of members to this transport from now on. Until this method is called, members'
+    /// connections are refused with a retryable error.
+    /// </summary>
     public void Open(PeerTransport transport)
     {
         _members = new MemberCertificateCheck(transport, sockets, limits);
@@ -88,9 +113,13 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
                 return;
             }
 
-            if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
+            if (
+                response.Refusal == HandshakeRefusal.Target
+                && transport?.Members.IsMember(new NodeId(request.SenderId)) == true
+            )
             {
-                // The sender has an outdated member list, and mistakes this node for a former member with the same name or address.
+                // The sender has an outdated member list, and mistakes this node for a former member with the same name
+                // or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -108,10 +137,18 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             }
             else
             {
-                Member sender = new(new NodeId(request.SenderId), request.SenderName, request.PeerAddress, request.ClientAddress);
+                Member sender = new(
+                    new NodeId(request.SenderId),
+                    request.SenderName,
+                    request.PeerAddress,
+                    request.ClientAddress
+                );
                 if (!transport!.Serve(socket, sender, HandshakeRules.ToChannel(request.Channel)))
                 {
-                    NoteRefusal(socket.Remote, $"{request.SenderName} is not known as a member here, and too many such nodes are connected");
+                    NoteRefusal(
+                        socket.Remote,
+                        $"{request.SenderName} is not known as a member here, and too many such nodes are connected"
+                    );
                 }
             }
         }
@@ -121,30 +158,52 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         }
     }
 
-    /// <summary>Responds to a handshake request, apart from the checks that need the connection. The response to a probe describes this node.</summary>
+    /// <summary>
+    /// Responds to a handshake request, apart from the checks that need the connection. The response to a probe
+    /// describes this node.
+    /// </summary>
     /// <param name="transport">The running node's transport; null if there is none.</param>
     public HandshakeResponse Welcome(HandshakeRequest request, IMemberTransport? transport, bool canBootstrap)
     {
-        HandshakeResponse response = HandshakeRules.Respond(request, transport?.Self ?? self, transport?.Members, canBootstrap);
+        HandshakeResponse response = HandshakeRules.Respond(
+            request,
+            transport?.Self ?? self,
+            transport?.Members,
+            canBootstrap
+        );
         if (response.Refusal != HandshakeRefusal.None || request.Channel != HandshakeChannel.Probe)
         {
             return WithVersions(response);
         }
 
-        // A discovering node follows up every address that it is told. A cluster that only asks who is here must not draw it in.
+        // A discovering node follows up every address that it is told. A cluster that only asks who is here must not
+        // draw it in.
         bool isSearching = request.ClusterId == ClusterId.None.Value;
         PeerInfo described = describe(request.SenderName, isSearching ? request.PeerAddress : "");
         return WithVersions(ProbeResponse.Create(described, response.Version));
     }
 
-    /// <summary>The last step of a member's handshake: refuses the sender if another process runs as that member.</summary>
-    /// <param name="welcome">The response of <see cref="Welcome"/>, which is returned if the sender is admitted.</param>
+    /// <summary>
+    /// The last step of a member's handshake: refuses the sender if another process runs as that member.
+    /// </summary>
+    /// <param name="welcome">
+    /// The response of <see cref="Welcome"/>, which is returned if the sender is admitted.
+    /// </param>
     /// <param name="remote">Where the connection comes from.</param>
-    public HandshakeResponse Admit(HandshakeRequest request, HandshakeResponse welcome, IMemberTransport transport, string remote)
+    public HandshakeResponse Admit(
+        HandshakeRequest request,
+        HandshakeResponse welcome,
+        IMemberTransport transport,
+        string remote
+    )
     {
         try
         {
-            transport.Admit(new NodeId(request.SenderId), new PeerProcess(request.Incarnation, request.PeerAddress), remote);
+            transport.Admit(
+                new NodeId(request.SenderId),
+                new PeerProcess(request.Incarnation, request.PeerAddress),
+                remote
+            );
             return welcome;
         }
         catch (HandshakeException e)
@@ -163,9 +222,18 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         }
     }
 
-    /// <summary>Adds this build's versions to a response. A refused peer is not trusted, so it is not told which versions this node runs.</summary>
-    private static HandshakeResponse WithVersions(HandshakeResponse response) => response.Refusal != HandshakeRefusal.None
-        ? response : response with { ProgramVersion = ServerVersion.Text, MaxRulesVersion = (int)Kv.RulesVersion.Latest };
+    /// <summary>
+    /// Adds this build's versions to a response. A refused peer is not trusted, so it is not told which versions this
+    /// node runs.
+    /// </summary>
+    private static HandshakeResponse WithVersions(HandshakeResponse response) =>
+        response.Refusal != HandshakeRefusal.None
+            ? response
+            : response with
+            {
+                ProgramVersion = ServerVersion.Text,
+                MaxRulesVersion = (int)Kv.RulesVersion.Latest,
+            };
 
     private void ServeInitialMember(PeerSocket socket, string sender, IBootstrapHandler bootstrap)
     {
@@ -188,12 +256,20 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     }
 
     /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
-    private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)
+    private HandshakeResponse Respond(
+        PeerSocket socket,
+        HandshakeRequest request,
+        PeerTransport? transport,
+        IBootstrapHandler? bootstrap
+    )
     {
-        // During the bootstrap, members have no ids, so look up the sender by name. Once the cluster is formed, look up the sender by both id and name, because
-        // a new member can reuse a name.
+        // During the bootstrap, members have no ids, so look up the sender by name. Once the cluster is formed, look up
+        // the sender by both id and name, because a new member can reuse a name.
         Member? known = transport is null ? null : _members!.FindKnown(request);
-        string? address = request.Channel == HandshakeChannel.Bootstrap ? bootstrap?.AddressOf(request.SenderName) : known?.PeerAddress;
+        string? address =
+            request.Channel == HandshakeChannel.Bootstrap
+                ? bootstrap?.AddressOf(request.SenderName)
+                : known?.PeerAddress;
         socket.CheckIsOf(request.SenderName, address ?? request.PeerAddress);
         HandshakeResponse response = Welcome(request, transport, canBootstrap: bootstrap is not null);
         if (response.Refusal != HandshakeRefusal.None || request.Channel == HandshakeChannel.Bootstrap)
@@ -208,10 +284,14 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
                 transport.NoteOlderCopy(known.Id, new PeerProcess(request.Incarnation, request.PeerAddress));
             }
 
-            return response with { Members = known is null ? null : ConfigurationCodec.Encode(transport!.Newest) };
+            return response with
+            {
+                Members = known is null ? null : ConfigurationCodec.Encode(transport!.Newest),
+            };
         }
 
         return known is null && !_members!.Admits(socket, request)
-            ? HandshakeRules.RefuseUnlisted(request, self) : Admit(request, response, transport!, socket.Remote);
+            ? HandshakeRules.RefuseUnlisted(request, self)
+            : Admit(request, response, transport!, socket.Remote);
     }
 }

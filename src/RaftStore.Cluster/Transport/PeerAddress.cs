@@ -21,17 +21,29 @@ internal readonly record struct PeerAddress(string Host, int Port)
         return new PeerAddress(host.StartsWith('[') && host.EndsWith(']') ? host[1..^1] : host, port);
     }
 
-    /// <summary>The host's IP addresses, at least one, IPv4 first. For a host name, this blocks on a DNS lookup.</summary>
+    /// <summary>
+    /// The host's IP addresses, at least one, IPv4 first. For a host name, this blocks on a DNS lookup.
+    /// </summary>
     /// <exception cref="SocketException">The name is unknown.</exception>
     public IPEndPoint[] Resolve()
     {
         int port = Port;
         IPAddress[] found = IPAddress.TryParse(Host, out IPAddress? literal) ? [literal] : LookUp(Host);
-        return found.Length == 0 ? throw new SocketException((int)SocketError.HostNotFound)
-            : [.. found.Distinct().OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork).Select(address => new IPEndPoint(address, port))];
+        return found.Length == 0
+            ? throw new SocketException((int)SocketError.HostNotFound)
+            :
+            [
+                .. found
+                    .Distinct()
+                    .OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork)
+                    .Select(address => new IPEndPoint(address, port)),
+            ];
     }
 
-    /// <summary>Treats a malformed name as an unknown one. Addresses are replicated, so any other exception would stop every node.</summary>
+    /// <summary>
+    /// Treats a malformed name as an unknown one. Addresses are replicated, so any other exception would stop every
+    /// node.
+    /// </summary>
     private static IPAddress[] LookUp(string name)
     {
         try

@@ -10,13 +10,15 @@ internal sealed class PeerCounterCollector
     private long _bytesReceived;
     private int _connectionsOpen;
 
-    public PeerCounters Snapshot => new(
-        Interlocked.Read(ref _handshakesRefused),
-        Interlocked.Read(ref _framesRefused),
-        Interlocked.Read(ref _framesDropped),
-        Interlocked.Read(ref _bytesSent),
-        Interlocked.Read(ref _bytesReceived),
-        Volatile.Read(ref _connectionsOpen));
+    public PeerCounters Snapshot =>
+        new(
+            Interlocked.Read(ref _handshakesRefused),
+            Interlocked.Read(ref _framesRefused),
+            Interlocked.Read(ref _framesDropped),
+            Interlocked.Read(ref _bytesSent),
+            Interlocked.Read(ref _bytesReceived),
+            Volatile.Read(ref _connectionsOpen)
+        );
 
     public void CountHandshakeRefused() => Interlocked.Increment(ref _handshakesRefused);
 
@@ -40,5 +42,11 @@ internal sealed class PeerCounterCollector
 /// <param name="BytesSent">Bytes written to peers.</param>
 /// <param name="BytesReceived">Bytes read from peers.</param>
 /// <param name="ConnectionsOpen">Connections open now.</param>
-internal readonly record struct PeerCounters(long HandshakesRefused, long FramesRefused, long FramesDropped, long BytesSent, long BytesReceived,
-    int ConnectionsOpen);
+internal readonly record struct PeerCounters(
+    long HandshakesRefused,
+    long FramesRefused,
+    long FramesDropped,
+    long BytesSent,
+    long BytesReceived,
+    int ConnectionsOpen
+);

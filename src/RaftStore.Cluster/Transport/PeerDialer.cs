@@ -5,12 +5,22 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Opens the connections of one channel to one peer, and logs failures. Calls block. Not thread-safe.</summary>
+/// <summary>
+/// Opens the connections of one channel to one peer, and logs failures. Calls block. Not thread-safe.
+/// </summary>
 /// <param name="statusOf">Returns a suffix for log messages that marks a peer as a non-member.</param>
-internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingConnectionOptions setting)
+internal sealed class PeerDialer(
+    PeerIdentity self,
+    Member peer,
+    PeerChannel channel,
+    Func<NodeId, string> statusOf,
+    OutgoingConnectionOptions setting
+)
 {
-    /// <summary>How long to wait before offering this node's new certificates to the peer again, in milliseconds. A peer rejects new certificates until it
-    /// trusts their CA.</summary>
+    /// <summary>
+    /// How long to wait before offering this node's new certificates to the peer again, in milliseconds. A peer rejects
+    /// new certificates until it trusts their CA.
+    /// </summary>
     private const int TrialPauseMs = 5000;
 
     private TlsCredentials? _credentials;
@@ -25,7 +35,10 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         return TryHandshake(address, HandshakeRules.CreateRequest(self, peer, channel));
     }
 
-    /// <summary>True if this node has loaded new certificates since connecting, and a test handshake shows that the peer accepts them.</summary>
+    /// <summary>
+    /// True if this node has loaded new certificates since connecting, and a test handshake shows that the peer accepts
+    /// them.
+    /// </summary>
     public bool HasNewCertificates(string address)
     {
         if (ReferenceEquals(_credentials, setting.Sockets.Credentials) || Environment.TickCount64 < _nextTrialMs)
@@ -33,7 +46,13 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             return false;
         }
 
-        using PeerSocket? trial = TryHandshake(address, HandshakeRules.CreateRequest(self, peer, channel) with { Channel = HandshakeChannel.Probe });
+        using PeerSocket? trial = TryHandshake(
+            address,
+            HandshakeRules.CreateRequest(self, peer, channel) with
+            {
+                Channel = HandshakeChannel.Probe,
+            }
+        );
         _nextTrialMs = trial is null ? Environment.TickCount64 + TrialPauseMs : 0;
         return trial is not null;
     }
@@ -45,8 +64,14 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         {
             socket = setting.Sockets.Connect(address, setting.Limits.ConnectTimeoutMs);
             socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
-            HandshakeResponse response = HandshakeFrames.Ask(socket, request, setting.Limits.HandshakeTimeoutMs,
-                request.Channel == HandshakeChannel.Probe ? MemberCertificateCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
+            HandshakeResponse response = HandshakeFrames.Ask(
+                socket,
+                request,
+                setting.Limits.HandshakeTimeoutMs,
+                request.Channel == HandshakeChannel.Probe
+                    ? MemberCertificateCheck.MaxResponseBytes
+                    : HandshakeFrames.MaxRequestBytes
+            );
             if (response.Refusal == HandshakeRefusal.Duplicate)
             {
                 setting.Events.RefusedAsDuplicate(HandshakeRules.ToException(response));
@@ -58,10 +83,16 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             _lastError = null;
             return socket;
         }
-        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        catch (Exception e)
+            when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {
             socket?.Dispose();
-            RecordError(request.Channel == HandshakeChannel.Probe ? $"{address} with the new certificates (the old connection stays)" : address, e);
+            RecordError(
+                request.Channel == HandshakeChannel.Probe
+                    ? $"{address} with the new certificates (the old connection stays)"
+                    : address,
+                e
+            );
             if (e is HandshakeException { Refusal: HandshakeRefusal.Removed })
             {
                 setting.Events.Removed(e.Message);
@@ -78,7 +109,8 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             return;
         }
 
-        // Only the control channel reports failures above debug level. A peer that is still bootstrapping is expected to refuse connections.
+        // Only the control channel reports failures above debug level. A peer that is still bootstrapping is expected
+        // to refuse connections.
         _lastError = e.Message;
         if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HandshakeRefusal.Forming })
         {

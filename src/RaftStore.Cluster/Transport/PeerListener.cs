@@ -4,21 +4,27 @@ using System.Net.Sockets;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Listens on the peer port. Each connection runs on its own thread, starting with the handshake.</summary>
-/// <remarks><see cref="PeerLimits.MaxHandshakes"/> limits the number of concurrent handshakes. After the handshake, <see cref="PeerAcceptor"/> keeps one
-/// connection for each member and channel.</remarks>
+/// <remarks>
+/// <see cref="PeerLimits.MaxHandshakes"/> limits the number of concurrent handshakes. After the handshake,
+/// <see cref="PeerAcceptor"/> keeps one connection for each member and channel.
+/// </remarks>
 internal sealed class PeerListener : IDisposable
 {
     /// <summary>Connections that the kernel queues until they are accepted.</summary>
     private const int Backlog = 64;
 
-    /// <summary>How long to wait after a failed accept (for example for lack of file descriptors), in milliseconds.</summary>
+    /// <summary>
+    /// How long to wait after a failed accept (for example for lack of file descriptors), in milliseconds.
+    /// </summary>
     private const int RetryMs = 100;
 
     private readonly Lock _gate = new();
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private readonly HashSet<PeerSocket> _accepted = [];
 
-    /// <summary>The connections in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
+    /// <summary>
+    /// The connections in <see cref="_accepted"/> that are still in their handshake, the oldest first.
+    /// </summary>
     private readonly List<PeerSocket> _handshaking = [];
     private readonly Socket _socket;
     private readonly IPEndPoint _bound;
@@ -33,7 +39,14 @@ internal sealed class PeerListener : IDisposable
     /// <param name="acceptor">Serves the connections.</param>
     /// <param name="sockets">Encrypts connections.</param>
     /// <exception cref="IOException">The address cannot be bound.</exception>
-    public PeerListener(string address, PeerAcceptor acceptor, PeerLimits limits, PeerSockets sockets, Supervisor supervisor, ILogger log)
+    public PeerListener(
+        string address,
+        PeerAcceptor acceptor,
+        PeerLimits limits,
+        PeerSockets sockets,
+        Supervisor supervisor,
+        ILogger log
+    )
     {
         _acceptor = acceptor;
         _limits = limits;
@@ -141,12 +154,21 @@ internal sealed class PeerListener : IDisposable
         if (oldest is not null)
         {
             oldest.Dispose();
-            _acceptor.NoteRefusal(oldest.Remote, $"it was the oldest of {PeerLimits.MaxHandshakes} connections with an unfinished handshake");
+            _acceptor.NoteRefusal(
+                oldest.Remote,
+                $"it was the oldest of {PeerLimits.MaxHandshakes} connections with an unfinished handshake"
+            );
         }
 
         try
         {
-            _supervisor.StartThread(Job.PeerReceiver, $"from {socket.Remote}", () => Serve(socket), _ => Close(socket), PeerLimits.StackBytes);
+            _supervisor.StartThread(
+                Job.PeerReceiver,
+                $"from {socket.Remote}",
+                () => Serve(socket),
+                _ => Close(socket),
+                PeerLimits.StackBytes
+            );
         }
         catch (OutOfMemoryException e)
         {
@@ -177,8 +199,8 @@ internal sealed class PeerListener : IDisposable
         }
         catch (OutOfMemoryException e)
         {
-            // There is not enough memory for a received frame, so stop the node. Merely closing the connection would not help: the peer would reconnect and
-            // resend the same committed data forever.
+            // There is not enough memory for a received frame, so stop the node. Merely closing the connection would
+            // not help: the peer would reconnect and resend the same committed data forever.
             _supervisor.Report(Job.EventLoop, e);
         }
 

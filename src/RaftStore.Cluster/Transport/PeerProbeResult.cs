@@ -11,8 +11,15 @@ internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
     /// <summary>True if a node responded, but has no version in common with this one.</summary>
     public bool IsOtherVersion { get; init; }
 
-    /// <summary>Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
-    public static async Task<PeerProbeResult> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
+    /// <summary>
+    /// Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.
+    /// </summary>
+    public static async Task<PeerProbeResult> AskAsync(
+        PeerIdentity asker,
+        string address,
+        int timeoutMs,
+        PeerSockets sockets
+    )
     {
         Task<PeerProbeResult> asking = Offload.RunBlockingAsync(() => Ask(asker, address, timeoutMs, sockets));
         try
@@ -32,9 +39,13 @@ internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
         {
             return new PeerProbeResult(ProbeClient.Ask(asker, address, timeoutMs, sockets), "");
         }
-        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        catch (Exception e)
+            when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {
-            return new PeerProbeResult(null, e.Message) { IsOtherVersion = e is HandshakeException { Refusal: HandshakeRefusal.Version } };
+            return new PeerProbeResult(null, e.Message)
+            {
+                IsOtherVersion = e is HandshakeException { Refusal: HandshakeRefusal.Version },
+            };
         }
     }
 }

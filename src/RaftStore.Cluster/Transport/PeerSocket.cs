@@ -5,11 +5,15 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>One TCP connection to a peer. The connection uses TLS once <see cref="Encrypt"/> has been called. One thread reads and one thread sends. Any thread
-/// may close the connection.</summary>
+/// <summary>
+/// One TCP connection to a peer. The connection uses TLS once <see cref="Encrypt"/> has been called. One thread reads
+/// and one thread sends. Any thread may close the connection.
+/// </summary>
 internal sealed class PeerSocket : IDisposable
 {
-    /// <summary>The maximum number of buffers in one send. Above this limit, .NET allocates memory for each send.</summary>
+    /// <summary>
+    /// The maximum number of buffers in one send. Above this limit, .NET allocates memory for each send.
+    /// </summary>
     public const int MaxGather = 16;
 
     private readonly Socket _socket;
@@ -82,10 +86,14 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>Whether the other side has a certificate for the given name or IP address.</summary>
     public bool HasName(string host) => _tls?.Remote.Names(host) == true;
 
-    /// <summary>Whether the other side's certificate is valid for the member's name, or for the host of one of the member's addresses. Without TLS, every
-    /// claimed identity is accepted.</summary>
+    /// <summary>
+    /// Whether the other side's certificate is valid for the member's name, or for the host of one of the member's
+    /// addresses. Without TLS, every claimed identity is accepted.
+    /// </summary>
     public bool IsOf(string name, params string[] addresses) =>
-        _tls is null || HasName(name) || addresses.Any(address => HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
+        _tls is null
+        || HasName(name)
+        || addresses.Any(address => HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
 
     /// <summary>Throws unless <see cref="IsOf"/> is true for the given member.</summary>
     /// <exception cref="HandshakeException">The certificate belongs to another node.</exception>
@@ -93,14 +101,17 @@ internal sealed class PeerSocket : IDisposable
     {
         if (!IsOf(name, addresses))
         {
-            throw new HandshakeException($"the certificate {_tls!.Remote.Subject} does not name {name}, nor the host of {addresses[0]}");
+            throw new HandshakeException(
+                $"the certificate {_tls!.Remote.Subject} does not name {name}, nor the host of {addresses[0]}"
+            );
         }
     }
 
     /// <summary>Reads the available bytes, or waits until some arrive.</summary>
     /// <returns>The number of bytes read; 0 at the end of the stream, or -1 on timeout.</returns>
     /// <exception cref="SocketException">The connection broke.</exception>
-    public int Receive(Span<byte> target, int timeoutMs) => _tls is { } tls ? tls.Receive(target, timeoutMs) : ReceivePlain(target, timeoutMs);
+    public int Receive(Span<byte> target, int timeoutMs) =>
+        _tls is { } tls ? tls.Receive(target, timeoutMs) : ReceivePlain(target, timeoutMs);
 
     /// <summary>Sends a short message completely, and blocks if necessary.</summary>
     /// <exception cref="SocketException">The connection broke, or the other side did not read in time.</exception>
@@ -116,8 +127,10 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Sends as much as the kernel accepts without blocking. Only for a connection made by <see cref="Connect"/>. After a partial send, the next call
-    /// must begin with the unsent bytes.</summary>
+    /// <summary>
+    /// Sends as much as the kernel accepts without blocking. Only for a connection made by <see cref="Connect"/>. After
+    /// a partial send, the next call must begin with the unsent bytes.
+    /// </summary>
     /// <param name="pieces">At most <see cref="MaxGather"/>.</param>
     /// <param name="broke">True if the connection broke.</param>
     /// <returns>The number of bytes sent.</returns>
@@ -211,7 +224,8 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>Waits until the kernel accepts more bytes.</summary>
     /// <returns>False on timeout.</returns>
     /// <exception cref="SocketException">The connection broke.</exception>
-    public bool WaitWritable(int timeoutMs) => _socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite);
+    public bool WaitWritable(int timeoutMs) =>
+        _socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite);
 
     /// <summary>True if the peer has closed this send-only connection, or has wrongly sent data on it.</summary>
     public bool IsOverForSender()
@@ -226,7 +240,9 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Shuts down the sending side, and waits until the other side has read everything and closed its end.</summary>
+    /// <summary>
+    /// Shuts down the sending side, and waits until the other side has read everything and closed its end.
+    /// </summary>
     /// <returns>False if the other side may not have received all data.</returns>
     public bool TryFinish(int timeoutMs)
     {
@@ -241,7 +257,9 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Closes the connection and wakes every thread that is blocked on it. Thread-safe and idempotent.</summary>
+    /// <summary>
+    /// Closes the connection and wakes every thread that is blocked on it. Thread-safe and idempotent.
+    /// </summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
@@ -256,7 +274,9 @@ internal sealed class PeerSocket : IDisposable
         _tls?.Dispose();
     }
 
-    /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor alone would not wake the thread.</summary>
+    /// <summary>
+    /// Wakes a thread that is blocked in a receive; closing the descriptor alone would not wake the thread.
+    /// </summary>
     private void ShutDown()
     {
         try
@@ -281,8 +301,10 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Makes the kernel detect a dead peer machine within seconds instead of 15 minutes. The kernel detects a failure only if sent data stays
-    /// unacknowledged, so idle connections send keep-alives.</summary>
+    /// <summary>
+    /// Makes the kernel detect a dead peer machine within seconds instead of 15 minutes. The kernel detects a failure
+    /// only if sent data stays unacknowledged, so idle connections send keep-alives.
+    /// </summary>
     private static void NoticeDeadPeers(Socket socket)
     {
         const int tcpLevel = 6;

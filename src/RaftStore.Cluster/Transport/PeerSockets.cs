@@ -5,10 +5,14 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Opens, accepts and counts a node's peer connections. The connections use TLS if the node has certificates.</summary>
+/// <summary>
+/// Opens, accepts and counts a node's peer connections. The connections use TLS if the node has certificates.
+/// </summary>
 internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certificates = null)
 {
-    /// <summary>The connect timeout is divided by the number of the host's IP addresses, or by this number if it is smaller.</summary>
+    /// <summary>
+    /// The connect timeout is divided by the number of the host's IP addresses, or by this number if it is smaller.
+    /// </summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>
@@ -17,13 +21,17 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
     /// <summary>This node's current certificates; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
-    /// <summary>The trusted certificate names. A peer whose certificate has a trusted name is accepted even if the peer is missing from this node's member
-    /// list.</summary>
+    /// <summary>
+    /// The trusted certificate names. A peer whose certificate has a trusted name is accepted even if the peer is
+    /// missing from this node's member list.
+    /// </summary>
     public IReadOnlyList<string> TrustedNames { get; init; } = [];
 
     /// <summary>Connects, and performs the mutual TLS handshake if the node has certificates.</summary>
     /// <param name="address">The address, as host:port.</param>
-    /// <exception cref="SocketException">The host name is unknown, or none of its addresses accepted the connection in time.</exception>
+    /// <exception cref="SocketException">
+    /// The host name is unknown, or none of its addresses accepted the connection in time.
+    /// </exception>
     /// <exception cref="HandshakeException">One side does not trust the other side's certificate.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
     public PeerSocket Connect(string address, int timeoutMs)
@@ -41,7 +49,8 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
         }
     }
 
-    /// <summary>Performs the TLS handshake, and blocks. Does nothing without certificates.</summary> <inheritdoc cref="Connect"/>
+    /// <summary>Performs the TLS handshake, and blocks. Does nothing without certificates.</summary>
+    /// <inheritdoc cref="Connect"/>
     public void Encrypt(PeerSocket socket, bool isServer, int timeoutMs)
     {
         if (certificates is not null)
@@ -50,7 +59,9 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
         }
     }
 
-    /// <summary>Tries a name's addresses in random order, so that a dead or wrong address is not always tried first.</summary>
+    /// <summary>
+    /// Tries a name's addresses in random order, so that a dead or wrong address is not always tried first.
+    /// </summary>
     private PeerSocket ConnectToAny(IPEndPoint[] targets, int timeoutMs)
     {
         Random.Shared.Shuffle(targets);
@@ -67,7 +78,10 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
             }
         }
 
-        throw new SocketException((int)SocketError.HostUnreachable, string.Join("; ", failures.Order(StringComparer.Ordinal)));
+        throw new SocketException(
+            (int)SocketError.HostUnreachable,
+            string.Join("; ", failures.Order(StringComparer.Ordinal))
+        );
     }
 }
 

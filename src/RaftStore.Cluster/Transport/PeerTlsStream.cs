@@ -9,10 +9,16 @@ using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate from a CA that the other side trusts.</summary>
-/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. This class buffers the encrypted bytes, and a send is complete
-/// only when the kernel has accepted the whole buffer. After an incomplete send, the caller must retry with the same bytes. A retried send writes the rest of
-/// the buffered bytes, and does not encrypt them again.</remarks>
+/// <summary>
+/// Encrypts one connection between nodes with TLS. Each side must have a certificate from a CA that the other side
+/// trusts.
+/// </summary>
+/// <remarks>
+/// A sender must never block, and <see cref="SslStream"/> cannot do partial writes. This class buffers the encrypted
+/// bytes, and a send is complete only when the kernel has accepted the whole buffer. After an incomplete send, the
+/// caller must retry with the same bytes. A retried send writes the rest of the buffered bytes, and does not encrypt
+/// them again.
+/// </remarks>
 internal sealed class PeerTlsStream : IDisposable
 {
     /// <summary>The maximum number of bytes to encrypt at a time.</summary>
@@ -26,14 +32,18 @@ internal sealed class PeerTlsStream : IDisposable
     private int _encrypted;
     private int _timeoutMs;
 
-    /// <summary>The deadline of the TLS handshake, as <see cref="Environment.TickCount64"/>; null after the handshake.</summary>
+    /// <summary>
+    /// The deadline of the TLS handshake, as <see cref="Environment.TickCount64"/>; null after the handshake.
+    /// </summary>
     private readonly long? _handshakeEndMs;
 
     /// <summary>Performs the TLS handshake, and blocks.</summary>
     /// <param name="certificates">This node's certificate, and the CAs that it trusts.</param>
     /// <param name="isServer">True for an accepted connection.</param>
     /// <param name="timeoutMs">Timeout for the whole handshake.</param>
-    /// <exception cref="HandshakeException">One side does not accept the other's certificate, or the other side does not use TLS.</exception>
+    /// <exception cref="HandshakeException">
+    /// One side does not accept the other's certificate, or the other side does not use TLS.
+    /// </exception>
     public PeerTlsStream(PeerSocket socket, TlsFiles certificates, bool isServer, int timeoutMs)
     {
         _socket = socket;
@@ -42,10 +52,14 @@ internal sealed class PeerTlsStream : IDisposable
         string? fault = null;
         _stream = new SslStream(new EncryptedStream(this), leaveInnerStreamOpen: true, (_, certificate, chain, _) =>
         {
-            // The name in the certificate is checked after the peer handshake, in which the other side says which node it is.
+            // The name in the certificate is checked after the peer handshake, in which the other side says which node
+            // it is.
             Distrusted = certificates.Trust.EndOf(chain);
-            fault = certificate is null ? "the other side has no certificate: start it with --peer-tls-cert"
-                : CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain)) is { } why ? $"the certificate {certificate.Subject} {why}" : null;
+            fault =
+                certificate is null ? "the other side has no certificate: start it with --peer-tls-cert"
+                : CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain)) is { } why
+                    ? $"the certificate {certificate.Subject} {why}"
+                : null;
             return fault is null;
         });
         TlsCredentials credentials = certificates.Current;
@@ -53,23 +67,27 @@ internal sealed class PeerTlsStream : IDisposable
         {
             if (isServer)
             {
-                _stream.AuthenticateAsServer(new SslServerAuthenticationOptions
-                {
-                    ServerCertificateContext = credentials.Certificate,
-                    ClientCertificateRequired = true,
-                    AllowTlsResume = false,
-                    CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
-                    EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
-                });
+                _stream.AuthenticateAsServer(
+                    new SslServerAuthenticationOptions
+                    {
+                        ServerCertificateContext = credentials.Certificate,
+                        ClientCertificateRequired = true,
+                        AllowTlsResume = false,
+                        CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
+                        EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+                    }
+                );
             }
             else
             {
-                _stream.AuthenticateAsClient(new SslClientAuthenticationOptions
-                {
-                    ClientCertificateContext = credentials.Certificate,
-                    CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
-                    EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
-                });
+                _stream.AuthenticateAsClient(
+                    new SslClientAuthenticationOptions
+                    {
+                        ClientCertificateContext = credentials.Certificate,
+                        CertificateChainPolicy = CertificateChecks.PeerPolicy(credentials),
+                        EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+                    }
+                );
             }
 
             SendHeld(timeoutMs);
@@ -88,7 +106,9 @@ internal sealed class PeerTlsStream : IDisposable
     /// <summary>Cancelled when the CA of the other side's certificate is no longer trusted.</summary>
     public CancellationToken Distrusted { get; private set; }
 
-    /// <summary>Reads and decrypts bytes. The return value is the same as for <see cref="PeerSocket.Receive"/>.</summary>
+    /// <summary>
+    /// Reads and decrypts bytes. The return value is the same as for <see cref="PeerSocket.Receive"/>.
+    /// </summary>
     public int Receive(Span<byte> target, int timeoutMs)
     {
         _timeoutMs = timeoutMs;
@@ -117,7 +137,9 @@ internal sealed class PeerTlsStream : IDisposable
         SendHeld(timeoutMs);
     }
 
-    /// <summary>Sends as much as the kernel accepts. The return value is the same as for <see cref="PeerSocket.TrySend"/>.</summary>
+    /// <summary>
+    /// Sends as much as the kernel accepts. The return value is the same as for <see cref="PeerSocket.TrySend"/>.
+    /// </summary>
     public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke)
     {
         if (_encrypted == 0)
@@ -153,7 +175,10 @@ internal sealed class PeerTlsStream : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _stream.Dispose();
 
-    /// <returns>False if the stream has failed, or if another thread has closed it. That ends the connection, and must not end the event loop.</returns>
+    /// <returns>
+    /// False if the stream has failed, or if another thread has closed it. That ends the connection, and must not end
+    /// the event loop.
+    /// </returns>
     private bool TryEncrypt(ReadOnlySpan<byte> source)
     {
         try
@@ -187,11 +212,14 @@ internal sealed class PeerTlsStream : IDisposable
     {
         public override int Read(Span<byte> buffer)
         {
-            // During the handshake, flush the buffered bytes before reading, because the other side is waiting for them.
+            // During the handshake, flush the buffered bytes before reading, because the other side is waiting for
+            // them.
             tls.SendHeld(tls._timeoutMs);
             int? leftMs = (int?)(tls._handshakeEndMs - Environment.TickCount64);
-            return leftMs is not <= 0 && tls._socket.ReceivePlain(buffer, leftMs ?? tls._timeoutMs) is >= 0 and int count
-                ? count : throw new ReadTimeoutException();
+            return
+                leftMs is not <= 0 && tls._socket.ReceivePlain(buffer, leftMs ?? tls._timeoutMs) is >= 0 and int count
+                ? count
+                : throw new ReadTimeoutException();
         }
 
         public override void Write(ReadOnlySpan<byte> buffer) => tls._held.Write(buffer);

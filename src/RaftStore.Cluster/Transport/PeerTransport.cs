@@ -5,18 +5,25 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>The network of one running node: three channels to every other member, and the connections that other members open. This class and the types that
-/// its connections share are thread-safe.</summary>
-/// <remarks> A connection carries frames in one direction only, from the node that opened it. Two nodes that dial each other therefore keep both connections,
-/// one for each direction. The incoming and the outgoing connection can fail independently. The transport takes its member list from the Raft configuration. A
-/// removed member stays connected for a while, so that it learns of its removal. The transport also accepts an unknown node of the same cluster, which may be a
-/// new member that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>). </remarks>
+/// <summary>
+/// The network of one running node: three channels to every other member, and the connections that other members open.
+/// This class and the types that its connections share are thread-safe.
+/// </summary>
+/// <remarks>
+/// A connection carries frames in one direction only, from the node that opened it. Two nodes that dial each other
+/// therefore keep both connections, one for each direction. The incoming and the outgoing connection can fail
+/// independently. The transport takes its member list from the Raft configuration. A removed member stays connected for
+/// a while, so that it learns of its removal. The transport also accepts an unknown node of the same cluster, which may
+/// be a new member that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>).
+/// </remarks>
 internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposable
 {
     private const int Channels = 3;
 
-    /// <summary>The maximum number of non-members to serve. A member that joined while this node was down counts as a non-member until this node catches
-    /// up.</summary>
+    /// <summary>
+    /// The maximum number of non-members to serve. A member that joined while this node was down counts as a non-member
+    /// until this node catches up.
+    /// </summary>
     private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
@@ -34,11 +41,22 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     private OutgoingConnectionOptions? _setting;
     private bool _isStopped;
 
-    /// <summary>Creates the transport. The transport opens no connections until <see cref="Start"/> is called.</summary>
+    /// <summary>
+    /// Creates the transport. The transport opens no connections until <see cref="Start"/> is called.
+    /// </summary>
     /// <param name="members">Returns the members as of the last applied entry; called from any thread.</param>
-    /// <param name="addressesOf">Addresses to try for a member, the most likely first; at least one. Called before every attempt.</param>
-    public PeerTransport(PeerIdentity self, Func<Configuration> members, Func<Member, IReadOnlyList<string>> addressesOf, PeerLimits limits,
-        PeerSockets sockets, Supervisor supervisor, ILogger log)
+    /// <param name="addressesOf">
+    /// Addresses to try for a member, the most likely first; at least one. Called before every attempt.
+    /// </param>
+    public PeerTransport(
+        PeerIdentity self,
+        Func<Configuration> members,
+        Func<Member, IReadOnlyList<string>> addressesOf,
+        PeerLimits limits,
+        PeerSockets sockets,
+        Supervisor supervisor,
+        ILogger log
+    )
     {
         Self = self;
         _members = members;
@@ -47,7 +65,12 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         _meter = sockets.Meter;
         _supervisor = supervisor;
         _log = log;
-        Duplicates = new DuplicateGuard(FindProcess, peer => Links.GetValueOrDefault(peer)?.Reset(), supervisor.Time, log);
+        Duplicates = new DuplicateGuard(
+            FindProcess,
+            peer => Links.GetValueOrDefault(peer)?.Reset(),
+            supervisor.Time,
+            log
+        );
         Peers = new PeerDirectory(self, addressesOf);
         TimeSpan lingerCheck = TimeSpan.FromMilliseconds(limits.LingerCheckMs);
         _lingerTimer = supervisor.StartTimer(Job.PeerCleanup, CloseLeft, lingerCheck, lingerCheck);
@@ -103,7 +126,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             {
                 if (configuration.IsMember(link.Peer.Id))
                 {
-                    // A removed peer can become a member again if a new leader overwrites the uncommitted removal entry.
+                    // A removed peer can become a member again if a new leader overwrites the uncommitted removal
+                    // entry.
                     link.LeftMs = -1;
                 }
                 else if (!link.IsNonMember && link.LeftMs < 0)
@@ -117,8 +141,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     /// <summary>The name of a connected node, or null.</summary>
     public string? NameOf(NodeId peer) => Links.GetValueOrDefault(peer)?.Peer.Name;
 
-    /// <summary>True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.</summary>
-    public bool HasConnectionFrom(NodeId peer) => Links.GetValueOrDefault(peer)?.Incoming[(int)PeerChannel.Control] is not null;
+    /// <summary>
+    /// True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.
+    /// </summary>
+    public bool HasConnectionFrom(NodeId peer) =>
+        Links.GetValueOrDefault(peer)?.Incoming[(int)PeerChannel.Control] is not null;
 
     /// <inheritdoc/>
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
@@ -141,7 +168,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
-    /// <summary>Records a peer's report that its directory is refused; see <see cref="DuplicateGuard.NoteOlderCopy"/>.</summary>
+    /// <summary>
+    /// Records a peer's report that its directory is refused; see <see cref="DuplicateGuard.NoteOlderCopy"/>.
+    /// </summary>
     public void NoteOlderCopy(NodeId peer, PeerProcess sender)
     {
         if (Links.TryGetValue(peer, out PeerLink? link))
@@ -150,7 +179,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
-    /// <summary>Reads frames from an accepted connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
+    /// <summary>
+    /// Reads frames from an accepted connection until it ends. Blocks, so it runs on the connection's own thread.
+    /// </summary>
     /// <returns>False if the sender is a non-member and the limit on non-members has been reached.</returns>
     public bool Serve(PeerSocket socket, Member from, PeerChannel channel)
     {
@@ -187,7 +218,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
         finally
         {
-            // If the peer's process ended, the outgoing connection is dead too. Check the outgoing connection now, before a request has to wait for it.
+            // If the peer's process ended, the outgoing connection is dead too. Check the outgoing connection now,
+            // before a request has to wait for it.
             ProbePeer(from.Id);
             socket.Dispose();
             if (Forget(socket, from.Id, channel, events) is { } silent)
@@ -205,7 +237,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         ProbePeer(from.Id);
         PeerLog.Accepted(_log, from.Name, from.Id, StatusOf(from.Id), channel, socket.Remote);
         NonMemberThrottle pace = new();
-        using FrameSplitter splitter = new(Receive, PeerLimits.MaxFrameBytes(channel), isNonMember ? _nonMemberMemory : null);
+        using FrameSplitter splitter = new(
+            Receive,
+            PeerLimits.MaxFrameBytes(channel),
+            isNonMember ? _nonMemberMemory : null
+        );
         string? error = ReadFrames(socket, splitter, KeepPace, out string why);
         if (error is not null)
         {
@@ -225,14 +261,19 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
 
         void KeepPace()
         {
-            if (pace.WaitMs(Environment.TickCount64) is > 0 and int waitMs && Links.GetValueOrDefault(from.Id) is { IsNonMember: true })
+            if (
+                pace.WaitMs(Environment.TickCount64) is > 0 and int waitMs
+                && Links.GetValueOrDefault(from.Id) is { IsNonMember: true }
+            )
             {
                 _stopped.WaitOne(waitMs);
             }
         }
     }
 
-    /// <summary>Closes the connections with the named peers, for fault injection. The closed connections are reopened as usual.</summary>
+    /// <summary>
+    /// Closes the connections with the named peers, for fault injection. The closed connections are reopened as usual.
+    /// </summary>
     public void Reset(IReadOnlyCollection<string> names)
     {
         foreach (PeerLink link in Links.Values.Where(link => names.Contains(link.Peer.Name)))
@@ -292,9 +333,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
-    /// <summary>Probes a member after its last connection ends. If the member's process is dead, the connection is refused. If the process is exiting, or a
-    /// proxy is in front of the dead process, the connection is accepted and then closed. The probe goes to the last known IP address, so that it does not wait
-    /// for DNS.</summary>
+    /// <summary>
+    /// Probes a member after its last connection ends. If the member's process is dead, the connection is refused. If
+    /// the process is exiting, or a proxy is in front of the dead process, the connection is accepted and then closed.
+    /// The probe goes to the last known IP address, so that it does not wait for DNS.
+    /// </summary>
     private void ReportIfDown(PeerLink link, PeerCallbacks events)
     {
         if (link.Outgoing[(int)PeerChannel.Control].LastAddress is not { } address || !link.TryBeginProbe())
@@ -302,11 +345,13 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             return;
         }
 
-        bool responds = ProbeClient.TryAskMember(Self, link.Peer, address, _limits.ConnectTimeoutMs, _sockets) is not null;
+        bool responds =
+            ProbeClient.TryAskMember(Self, link.Peer, address, _limits.ConnectTimeoutMs, _sockets) is not null;
         link.EndProbe();
         lock (_gate)
         {
-            // Hold the lock while reporting the member as down, so that it cannot reconnect and deliver a frame in the meantime.
+            // Hold the lock while reporting the member as down, so that it cannot reconnect and deliver a frame in the
+            // meantime.
             if (responds || _isStopped || link.HasIncoming)
             {
                 return;
@@ -320,7 +365,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
 
     private PeerProcess? FindProcess(Member member, string address) =>
         ProbeClient.TryAskMember(Self, member, address, _limits.ConnectTimeoutMs, _sockets) is { } response
-            ? new PeerProcess(response.Incarnation, response.PeerAddress) : null;
+            ? new PeerProcess(response.Incarnation, response.PeerAddress)
+            : null;
 
     /// <summary>Opens the channels to a node, or opens them again if its name has changed.</summary>
     private void Reach(Member peer, bool isNonMember)
@@ -341,8 +387,14 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         OutgoingConnection[] outgoing = new OutgoingConnection[Channels];
         for (int channel = 0; channel < Channels; channel++)
         {
-            outgoing[channel] = new OutgoingConnection(Self, peer, (PeerChannel)channel,
-                () => Peers.AddressesOf(Links.GetValueOrDefault(peer.Id)?.Peer ?? peer), StatusOf, _setting!);
+            outgoing[channel] = new OutgoingConnection(
+                Self,
+                peer,
+                (PeerChannel)channel,
+                () => Peers.AddressesOf(Links.GetValueOrDefault(peer.Id)?.Peer ?? peer),
+                StatusOf,
+                _setting!
+            );
         }
 
         PeerLink link = new(peer, isNonMember, outgoing) { Incoming = old?.Incoming ?? new PeerSocket?[Channels] };
@@ -358,8 +410,10 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
-    /// <summary>Updates a node's description. An open connection is kept even if the address has changed, so that no frames are lost. The handshake has already
-    /// verified the peer. A changed peer address takes effect at the next reconnect.</summary>
+    /// <summary>
+    /// Updates a node's description. An open connection is kept even if the address has changed, so that no frames are
+    /// lost. The handshake has already verified the peer. A changed peer address takes effect at the next reconnect.
+    /// </summary>
     private void Redescribe(PeerLink link, Member peer, bool isNonMember)
     {
         if (link.Peer.PeerAddress == peer.PeerAddress && link.IsNonMember == isNonMember)
@@ -367,12 +421,19 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             return;
         }
 
-        Volatile.Write(ref _links, _links.SetItem(peer.Id, new PeerLink(peer, isNonMember, link.Outgoing) { Incoming = link.Incoming, LeftMs = link.LeftMs }));
+        Volatile.Write(
+            ref _links,
+            _links.SetItem(
+                peer.Id,
+                new PeerLink(peer, isNonMember, link.Outgoing) { Incoming = link.Incoming, LeftMs = link.LeftMs }
+            )
+        );
         link.ProbeOutgoing();
     }
 
     /// <summary>A suffix for log messages that marks a peer as a non-member; empty for a member.</summary>
-    private string StatusOf(NodeId peer) => Links.GetValueOrDefault(peer) is { IsNonMember: true } ? ", not a known member" : "";
+    private string StatusOf(NodeId peer) =>
+        Links.GetValueOrDefault(peer) is { IsNonMember: true } ? ", not a known member" : "";
 
     private bool TryAddNonMember(Member sender)
     {
@@ -385,7 +446,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         return true;
     }
 
-    /// <summary>Closes the channels to members that were removed long ago, and to non-members that have no incoming connection.</summary>
+    /// <summary>
+    /// Closes the channels to members that were removed long ago, and to non-members that have no incoming connection.
+    /// </summary>
     private void CloseLeft()
     {
         List<PeerLink> closed = [];
@@ -418,7 +481,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
                 int count = socket.Receive(splitter.GetBuffer(), _limits.SilenceTimeoutMs);
                 if (count <= 0)
                 {
-                    why = count == 0 ? "the other side closed it" : $"nothing arrived for {_limits.SilenceTimeoutMs} ms";
+                    why =
+                        count == 0 ? "the other side closed it" : $"nothing arrived for {_limits.SilenceTimeoutMs} ms";
                     return null;
                 }
 
@@ -453,23 +517,34 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
 }
 
 /// <summary>The callbacks from the transport to the node.</summary>
-/// <param name="Receive">Called for each received frame. Returns an error message for an invalid frame, or null.</param>
+/// <param name="Receive">
+/// Called for each received frame. Returns an error message for an invalid frame, or null.
+/// </param>
 /// <param name="Connected">A channel to a peer is ready to send.</param>
 /// <param name="Lost">A channel to a peer has failed, and its queued frames are lost.</param>
-/// <param name="Removed">A member reports that this node was removed from the cluster. The callback's argument is a text with the reporting member's name and
-/// the reason.</param>
+/// <param name="Removed">
+/// A member reports that this node was removed from the cluster. The callback's argument is a text with the reporting
+/// member's name and the reason.
+/// </param>
 internal sealed record PeerCallbacks(
     Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Receive,
     Action<NodeId, PeerChannel> Connected,
     Action<NodeId, PeerChannel> Lost,
-    Action<string> Removed)
+    Action<string> Removed
+)
 {
     /// <summary>All connections from a member have ended. Must not block.</summary>
     public Action<NodeId> Disconnected { get; init; } = _ => { };
 
-    /// <summary>A member has refused this process, because another one runs under its identity. This is fatal. Must not wait for the transport.</summary>
+    /// <summary>
+    /// A member has refused this process, because another one runs under its identity. This is fatal. Must not wait for
+    /// the transport.
+    /// </summary>
     public Action<HandshakeException> RefusedAsDuplicate { get; init; } = _ => { };
 
-    /// <summary>A member's process has probably ended: it was disconnected and failed a probe, or a new process has replaced it. Must not block.</summary>
+    /// <summary>
+    /// A member's process has probably ended: it was disconnected and failed a probe, or a new process has replaced it.
+    /// Must not block.
+    /// </summary>
     public Action<NodeId> Down { get; init; } = _ => { };
 }

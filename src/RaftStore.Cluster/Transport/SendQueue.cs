@@ -4,7 +4,10 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>The queue of frames to send on one connection, limited in bytes. The first frame may be partly sent. Not thread-safe.</summary>
+/// <summary>
+/// The queue of frames to send on one connection, limited in bytes. The first frame may be partly sent. Not
+/// thread-safe.
+/// </summary>
 internal sealed class SendQueue(int maxBytes)
 {
     private readonly Queue<PeerFrame> _frames = new();
@@ -30,7 +33,9 @@ internal sealed class SendQueue(int maxBytes)
         return true;
     }
 
-    /// <summary>Returns the next bytes to send without copying them, in at most <see cref="PeerSocket.MaxGather"/> pieces.</summary>
+    /// <summary>
+    /// Returns the next bytes to send without copying them, in at most <see cref="PeerSocket.MaxGather"/> pieces.
+    /// </summary>
     public void Gather(List<ArraySegment<byte>> pieces)
     {
         pieces.Clear();
@@ -89,7 +94,11 @@ internal sealed class SendQueue(int maxBytes)
 
         ReadOnlyMemory<byte> rest = memory[skip..];
         skip = 0;
-        pieces.Add(MemoryMarshal.TryGetArray(rest, out ArraySegment<byte> segment) ? segment : new ArraySegment<byte>(rest.ToArray()));
+        pieces.Add(
+            MemoryMarshal.TryGetArray(rest, out ArraySegment<byte> segment)
+                ? segment
+                : new ArraySegment<byte>(rest.ToArray())
+        );
         return true;
     }
 }

@@ -4,12 +4,15 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Contracts.Tls;
 
-/// <summary>Trusts every CA in a file, as etcd does. An intermediate CA is trusted even without its root, because cert-manager and Vault often omit the root.
-/// By default .NET trusts only roots. The server and its clients share this rule.</summary>
+/// <summary>
+/// Trusts every CA in a file, as etcd does. An intermediate CA is trusted even without its root, because cert-manager
+/// and Vault often omit the root. By default .NET trusts only roots. The server and its clients share this rule.
+/// </summary>
 public static class TrustAnchors
 {
     /// <summary>The errors of a chain that leads to no trusted CA.</summary>
-    public const X509ChainStatusFlags UnknownCa = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
+    public const X509ChainStatusFlags UnknownCa =
+        X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
 
     /// <summary>A policy that builds chains up to these CAs, and never downloads certificates.</summary>
     public static X509ChainPolicy PolicyFor(X509Certificate2Collection authorities)
@@ -19,7 +22,8 @@ public static class TrustAnchors
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
 
-            // Never download issuer certificates: an attacker's certificate could make this process fetch any URL and wait for it.
+            // Never download issuer certificates: an attacker's certificate could make this process fetch any URL and
+            // wait for it.
             DisableCertificateDownloads = true,
         };
         policy.CustomTrustStore.AddRange(authorities);
@@ -32,26 +36,43 @@ public static class TrustAnchors
         options.CertificateChainPolicy = PolicyFor(authorities);
         if (authorities.Any(authority => authority.Subject != authority.Issuer))
         {
-            // Only an intermediate CA needs a callback. It throws, because after a plain "false" the TLS error would not say why validation failed.
-            options.RemoteCertificateValidationCallback = (_, _, chain, errors)
-                => (errors & ~SslPolicyErrors.RemoteCertificateChainErrors, FaultsOf(chain)) switch
+            // Only an intermediate CA needs a callback. It throws, because after a plain "false" the TLS error would
+            // not say why validation failed.
+            options.RemoteCertificateValidationCallback = (_, _, chain, errors) =>
+                (errors & ~SslPolicyErrors.RemoteCertificateChainErrors, FaultsOf(chain)) switch
                 {
                     (SslPolicyErrors.None, X509ChainStatusFlags.NoError) => true,
-                    (SslPolicyErrors.None, var faults) => throw new AuthenticationException($"The remote certificate's chain is invalid: {faults}"),
-                    (var others, _) => throw new AuthenticationException($"The remote certificate is invalid: {others}"),
+                    (SslPolicyErrors.None, var faults) => throw new AuthenticationException(
+                        $"The remote certificate's chain is invalid: {faults}"
+                    ),
+                    (var others, _) => throw new AuthenticationException(
+                        $"The remote certificate is invalid: {others}"
+                    ),
                 };
         }
     }
 
-    /// <summary>The validation errors of a chain built with <see cref="PolicyFor"/>. A trusted CA may be either the root of the chain or an
-    /// intermediate.</summary>
+    /// <summary>
+    /// The validation errors of a chain built with <see cref="PolicyFor"/>. A trusted CA may be either the root of the
+    /// chain or an intermediate.
+    /// </summary>
     public static X509ChainStatusFlags FaultsOf(X509Chain? chain)
     {
-        X509ChainStatusFlags faults = chain?.ChainStatus.Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status) ?? UnknownCa;
-        return chain is not null && AnchorOf(chain) is not null ? faults & ~UnknownCa : faults | X509ChainStatusFlags.UntrustedRoot;
+        X509ChainStatusFlags faults = chain?.ChainStatus.Aggregate(X509ChainStatusFlags.NoError, (all, one) =>
+            all | one.Status
+        ) ?? UnknownCa;
+        return chain is not null && AnchorOf(chain) is not null
+            ? faults & ~UnknownCa
+            : faults | X509ChainStatusFlags.UntrustedRoot;
     }
 
     /// <summary>The last certificate in the chain that is a trusted CA; null if there is none.</summary>
-    public static X509Certificate2? AnchorOf(X509Chain chain) => chain.ChainElements.Select(element => element.Certificate)
-        .LastOrDefault(shown => chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(shown.RawDataMemory.Span)));
+    public static X509Certificate2? AnchorOf(X509Chain chain) =>
+        chain
+            .ChainElements.Select(element => element.Certificate)
+            .LastOrDefault(shown =>
+                chain.ChainPolicy.CustomTrustStore.Any(trusted =>
+                    trusted.RawDataMemory.Span.SequenceEqual(shown.RawDataMemory.Span)
+                )
+            );
 }

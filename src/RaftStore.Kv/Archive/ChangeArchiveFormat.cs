@@ -2,15 +2,25 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Archive;
 
-/// <summary>Describes a list of archived changes: all changes of the revisions after <paramref name="AfterRevision"/>, up to <paramref name="Revision"/>.
+/// <summary>Describes a list of archived changes: all changes of the revisions after <paramref name="AfterRevision"/>,
+/// up to <paramref name="Revision"/>.
 /// </summary>
 /// <param name="AppliedIndex">The index of the last Raft log entry whose changes are in this list.</param>
 /// <param name="TimeMs">When the list was written, in milliseconds since 1970.</param>
 /// <param name="Keys">The number of live keys at <paramref name="Revision"/>.</param>
 /// <param name="Changes">The number of key changes in the list; 0 if only users or settings changed.</param>
-public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long AppliedIndex, long TimeMs, long Keys, long Changes);
+public sealed record ChangeArchiveHeader(
+    long AfterRevision,
+    long Revision,
+    long AppliedIndex,
+    long TimeMs,
+    long Keys,
+    long Changes
+);
 
-/// <summary>The binary format of a list of archived changes. RaftStore.Backup defines the enclosing file and its checksums.</summary>
+/// <summary>
+/// The binary format of a list of archived changes. RaftStore.Backup defines the enclosing file and its checksums.
+/// </summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -54,10 +64,18 @@ internal static class ChangeArchiveFormat
 
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 
-    /// <summary>The tables that are archived with the changes. All other tables are left out, because they change constantly and a restore does not need
-    /// them.</summary>
+    /// <summary>
+    /// The tables that are archived with the changes. All other tables are left out, because they change constantly and
+    /// a restore does not need them.
+    /// </summary>
     internal static TableView[] TablesOf(TableViews all) =>
-        [all.Get<SettingsView>(), all.Get<AuthView>(), all.Get<RulesVersionView>(), all.Get<QuotasView>().WithoutUsage(), all.Get<FormerAccountsView>()];
+        [
+            all.Get<SettingsView>(),
+            all.Get<AuthView>(),
+            all.Get<RulesVersionView>(),
+            all.Get<QuotasView>().WithoutUsage(),
+            all.Get<FormerAccountsView>(),
+        ];
 
     /// <summary>Packs two u32 fields into one i64 field.</summary>
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;

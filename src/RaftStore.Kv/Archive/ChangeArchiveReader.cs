@@ -4,14 +4,30 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Archive;
 
 /// <summary>One archived change. The key and the value are valid until the next change is read.</summary>
-/// <param name="TimeMs">With an attribution, the cluster time. Otherwise a time of day by which the change had been made.</param>
+/// <param name="TimeMs">
+/// With an attribution, the cluster time. Otherwise a time of day by which the change had been made.
+/// </param>
 /// <param name="Version">The key's version; 0 for a deletion.</param>
-/// <param name="Lease">The key's lease, or null. The lease's TTL is 0 if the lease had already ended when the change was archived.</param>
+/// <param name="Lease">
+/// The key's lease, or null. The lease's TTL is 0 if the lease had already ended when the change was archived.
+/// </param>
 internal readonly record struct ArchivedChange(
-    long Revision, long TimeMs, long Version, KvLease? Lease, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, Attribution Attribution);
+    long Revision,
+    long TimeMs,
+    long Version,
+    KvLease? Lease,
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte> Value,
+    Attribution Attribution
+);
 
-/// <summary>Reads and validates the output of <see cref="ChangeArchiveWriter"/>, with one change in memory at a time. Not thread-safe.</summary>
-/// <remarks>Every member of this class throws <see cref="FormatException"/> if the bytes are not a valid list of changes.</remarks>
+/// <summary>
+/// Reads and validates the output of <see cref="ChangeArchiveWriter"/>, with one change in memory at a time. Not
+/// thread-safe.
+/// </summary>
+/// <remarks>
+/// Every member of this class throws <see cref="FormatException"/> if the bytes are not a valid list of changes.
+/// </remarks>
 public sealed class ChangeArchiveReader
 {
     private readonly Func<ReadOnlyMemory<byte>> _readBlock;
@@ -21,7 +37,9 @@ public sealed class ChangeArchiveReader
     private long _revision;
 
     /// <summary>Reads the header and the tables.</summary>
-    /// <param name="readBlock">Returns the next bytes, or an empty block at the end. Blocks may be split at any byte.</param>
+    /// <param name="readBlock">
+    /// Returns the next bytes, or an empty block at the end. Blocks may be split at any byte.
+    /// </param>
     public ChangeArchiveReader(Func<ReadOnlyMemory<byte>> readBlock)
     {
         _readBlock = readBlock;
@@ -33,9 +51,18 @@ public sealed class ChangeArchiveReader
         }
 
         RulesVersionTable.CheckFormat(format, RulesVersion.OldestRestorable);
-        Header = new ChangeArchiveHeader(head.FieldAt(2), head.FieldAt(3), head.FieldAt(4),
-            head.FieldAt(5), head.FieldAt(6), head.FieldAt(7));
-        if (Header is not { AfterRevision: > 0, Revision: < 1L << 53, Changes: >= 0 } || Header.Revision < Header.AfterRevision)
+        Header = new ChangeArchiveHeader(
+            head.FieldAt(2),
+            head.FieldAt(3),
+            head.FieldAt(4),
+            head.FieldAt(5),
+            head.FieldAt(6),
+            head.FieldAt(7)
+        );
+        if (
+            Header is not { AfterRevision: > 0, Revision: < 1L << 53, Changes: >= 0 }
+            || Header.Revision < Header.AfterRevision
+        )
         {
             throw Invalid($"The header is impossible: {Header}.");
         }
@@ -43,10 +70,14 @@ public sealed class ChangeArchiveReader
         (_changesLeft, _revision) = (Header.Changes, Header.AfterRevision + 1);
         for (; records > 0; records--)
         {
-            (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(Read(ChangeArchiveFormat.RecordHeaderBytes).Span.FieldAt(0));
+            (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(
+                Read(ChangeArchiveFormat.RecordHeaderBytes).Span.FieldAt(0)
+            );
             if (recordBytes > TableView.MaxRecordBytes || !TryRestore(id, Read((int)recordBytes).Span))
             {
-                throw Invalid($"A record of {recordBytes} bytes does not fit table {id}. If a newer RaftStore wrote the file, use that version.");
+                throw Invalid(
+                    $"A record of {recordBytes} bytes does not fit table {id}. If a newer RaftStore wrote the file, use that version."
+                );
             }
         }
 
@@ -62,19 +93,21 @@ public sealed class ChangeArchiveReader
     /// <summary>The name of the file with the changes before these; empty if there is none.</summary>
     public string Previous { get; private set; } = "";
 
-    /// <summary>The settings, the users, the rules version, the quotas and the leaders' clocks at the end of the list.</summary>
+    /// <summary>
+    /// The settings, the users, the rules version, the quotas and the leaders' clocks at the end of the list.
+    /// </summary>
     internal StateTableSet Tables { get; } = new();
 
-    /// <summary>When the tables changed since the store reached <see cref="ChangeArchiveHeader.AfterRevision"/>; see
-    /// <see cref="TableChangeLog.Changes"/>.</summary>
+    /// <summary>
+    /// When the tables changed since the store reached <see cref="ChangeArchiveHeader.AfterRevision"/>; see
+    /// <see cref="TableChangeLog.Changes"/>.
+    /// </summary>
     internal List<TableChange> TableChanges { get; } = [];
 
     /// <summary>Validates the remaining changes without applying them.</summary>
     public void ReadToEnd()
     {
-        while (TryRead(out _))
-        {
-        }
+        while (TryRead(out _)) { }
     }
 
     /// <returns>False after the last change.</returns>
@@ -83,7 +116,9 @@ public sealed class ChangeArchiveReader
         change = default;
         if (_changesLeft == 0)
         {
-            return _block.IsEmpty && _readBlock().IsEmpty ? false : throw Invalid($"There is data after the last change.");
+            return _block.IsEmpty && _readBlock().IsEmpty
+                ? false
+                : throw Invalid($"There is data after the last change.");
         }
 
         ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.ChangeBytes).Span;
@@ -94,16 +129,31 @@ public sealed class ChangeArchiveReader
         (uint keyBytes, uint valueBytes) = ChangeArchiveFormat.Unpack(head.FieldAt(4));
         bool isAttributed = keyBytes >= ChangeArchiveFormat.AttributedFlag;
         keyBytes &= ~ChangeArchiveFormat.AttributedFlag;
-        if (revision < _revision || revision > Header.Revision || version < 0 || keyBytes is 0 or > HardLimits.MaxKeyBytes
-            || valueBytes > HardLimits.MaxValueBytes)
+        if (
+            revision < _revision
+            || revision > Header.Revision
+            || version < 0
+            || keyBytes is 0 or > HardLimits.MaxKeyBytes
+            || valueBytes > HardLimits.MaxValueBytes
+        )
         {
-            throw Invalid($"A change is impossible: revision {revision}, version {version}, a key of {keyBytes} and a value of {valueBytes} bytes.");
+            throw Invalid(
+                $"A change is impossible: revision {revision}, version {version}, a key of {keyBytes} and a value of {valueBytes} bytes."
+            );
         }
 
         Attribution attribution = isAttributed ? Attribution.Read(Read(Attribution.EncodedBytes).Span) : default;
         KvLease? lease = leaseId == 0 ? null : ReadLease(leaseId);
         ReadOnlyMemory<byte> keyAndValue = Read((int)(keyBytes + valueBytes));
-        change = new ArchivedChange(revision, timeMs, version, lease, keyAndValue[..(int)keyBytes], keyAndValue[(int)keyBytes..], attribution);
+        change = new ArchivedChange(
+            revision,
+            timeMs,
+            version,
+            lease,
+            keyAndValue[..(int)keyBytes],
+            keyAndValue[(int)keyBytes..],
+            attribution
+        );
         (_revision, _changesLeft) = (revision, _changesLeft - 1);
         return true;
     }
@@ -118,8 +168,9 @@ public sealed class ChangeArchiveReader
                 Previous = Encoding.UTF8.GetString(record);
                 return true;
             case ChangeArchiveFormat.TableChangeId when record.Length == ChangeArchiveFormat.TableChangeBytes:
-                TableChanges.Add(new TableChange(record.FieldAt(0), record.FieldAt(1),
-                    record.FieldAt(2), record.FieldAt(3)));
+                TableChanges.Add(
+                    new TableChange(record.FieldAt(0), record.FieldAt(1), record.FieldAt(2), record.FieldAt(3))
+                );
                 return TableChanges[^1].TimeMs is >= 0 and <= Attribution.MaxTimeMs;
             default:
                 return Tables.Find(id)?.TryRestore(record) == true;
@@ -129,8 +180,7 @@ public sealed class ChangeArchiveReader
     private KvLease ReadLease(long id)
     {
         ReadOnlySpan<byte> bytes = Read(ChangeArchiveFormat.LeaseBytes).Span;
-        (long ttlMs, long kind, long owner) =
-            (bytes.FieldAt(0), bytes.FieldAt(1), bytes.FieldAt(2));
+        (long ttlMs, long kind, long owner) = (bytes.FieldAt(0), bytes.FieldAt(1), bytes.FieldAt(2));
         return (ttlMs == 0 || KvLease.IsTtl(ttlMs)) && kind is >= 0 and <= 2 && owner >= 0
             ? new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: kind == 1) { IsSession = kind == 2, Owner = owner }
             : throw Invalid($"Lease {id} is impossible: a time to live of {ttlMs} ms, kind {kind}, owner {owner}.");
@@ -139,10 +189,12 @@ public sealed class ChangeArchiveReader
     private ReadOnlyMemory<byte> Read(int count)
     {
         _part = count <= _part.Length ? _part : new byte[Math.Max(count, _part.Length / 4 * 5)];
-        for (int filled = 0; filled < count;)
+        for (int filled = 0; filled < count; )
         {
             _block = _block.IsEmpty ? _readBlock() : _block;
-            int taken = _block.IsEmpty ? throw Invalid($"The list ends before its last change.") : Math.Min(_block.Length, count - filled);
+            int taken = _block.IsEmpty
+                ? throw Invalid($"The list ends before its last change.")
+                : Math.Min(_block.Length, count - filled);
             _block[..taken].CopyTo(_part.AsMemory(filled));
             _block = _block[taken..];
             filled += taken;

@@ -6,15 +6,23 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Archive;
 
-/// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
-/// <remarks>Keys keep their original revisions, versions and leases. Each revision is applied completely or not at all. Each list also holds a copy of the
-/// users and settings, and says when they changed. The replay takes the copy that was in force at the target. Lease renewals, locks and logins are not
-/// archived, so their state at the target is unknown. The replay therefore removes all locks and logins. Leases that have keys are renewed, and all other
-/// leases are removed. The replay compacts history as it goes, so it needs no more memory than a node.</remarks>
+/// <summary>
+/// Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// Keys keep their original revisions, versions and leases. Each revision is applied completely or not at all. Each
+/// list also holds a copy of the users and settings, and says when they changed. The replay takes the copy that was in
+/// force at the target. Lease renewals, locks and logins are not archived, so their state at the target is unknown. The
+/// replay therefore removes all locks and logins. Leases that have keys are renewed, and all other leases are removed.
+/// The replay compacts history as it goes, so it needs no more memory than a node.
+/// </remarks>
 public sealed class ChangeArchiveReplayer
 {
-    /// <summary>The TTL for a restored lease whose original TTL is unknown. The archive lacks the TTL if the lease had already ended when its key was archived.
-    /// A TTL of ten minutes gives an operator time to inspect the restored key before it expires.</summary>
+    /// <summary>
+    /// The TTL for a restored lease whose original TTL is unknown. The archive lacks the TTL if the lease had already
+    /// ended when its key was archived. A TTL of ten minutes gives an operator time to inspect the restored key before
+    /// it expires.
+    /// </summary>
     internal const long UnknownTtlMs = 10 * 60_000;
 
     /// <summary>The number of revisions to replay between two passes that reclaim memory.</summary>
@@ -30,8 +38,9 @@ public sealed class ChangeArchiveReplayer
     // The log index, in the original cluster, at which the store's users and settings were in force.
     private long _tablesIndex;
 
-    // All changes up to this revision have been applied. The store's revision can be lower than this field if a change list ends with revisions that changed no
-    // key. The replay skips those trailing revisions if they might be later than the target time.
+    // All changes up to this revision have been applied. The store's revision can be lower than this field if a change
+    // list ends with revisions that changed no key. The replay skips those trailing revisions if they might be later
+    // than the target time.
     private long _covered;
 
     // The last revision that is known to lie before the target.
@@ -61,11 +70,16 @@ public sealed class ChangeArchiveReplayer
         EndRevision(publishes: true);
     }
 
-    /// <summary>The revisions that the store may have had at the target time, if the times of changes leave a choice. The replay stops at the first.</summary>
+    /// <summary>
+    /// The revisions that the store may have had at the target time, if the times of changes leave a choice. The replay
+    /// stops at the first.
+    /// </summary>
     public (long First, long Last)? KeysInDoubt { get; private set; }
 
-    /// <summary>If the archive lacks the users and settings that were in force at the target: the revisions between which they may have changed. The
-    /// replay keeps the earlier ones.</summary>
+    /// <summary>
+    /// If the archive lacks the users and settings that were in force at the target: the revisions between which they
+    /// may have changed. The replay keeps the earlier ones.
+    /// </summary>
     public (long First, long Last)? TablesInDoubt
     {
         get
@@ -84,12 +98,19 @@ public sealed class ChangeArchiveReplayer
         }
     }
 
-    /// <summary>Applies the changes that the store lacks, up to the target. Always reads the whole list, and then makes the new state visible to
-    /// readers.</summary>
-    /// <returns>False if the list has a revision after the target, so the caller must not apply further lists. A list that was merely written after the target
-    /// time does not end the replay, because its author may have been partitioned and missed earlier changes.</returns>
-    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or does not continue the backup's history.
-    /// A failed replay leaves the store unusable.</exception>
+    /// <summary>
+    /// Applies the changes that the store lacks, up to the target. Always reads the whole list, and then makes the new
+    /// state visible to readers.
+    /// </summary>
+    /// <returns>
+    /// False if the list has a revision after the target, so the caller must not apply further lists. A list that was
+    /// merely written after the target time does not end the replay, because its author may have been partitioned and
+    /// missed earlier changes.
+    /// </returns>
+    /// <exception cref="FormatException">
+    /// The change list is invalid, begins after the store's revision, or does not continue the backup's history. A
+    /// failed replay leaves the store unusable.
+    /// </exception>
     public bool Apply(ChangeArchiveReader changes)
     {
         ChangeArchiveHeader header = changes.Header;
@@ -100,7 +121,9 @@ public sealed class ChangeArchiveReplayer
 
         if (header.AfterRevision > _covered)
         {
-            throw ChangeArchiveReader.Invalid($"The changes of revisions {_covered + 1} to {header.AfterRevision} are missing.");
+            throw ChangeArchiveReader.Invalid(
+                $"The changes of revisions {_covered + 1} to {header.AfterRevision} are missing."
+            );
         }
 
         BeginRevision(_state.Revision + 1);
@@ -121,7 +144,10 @@ public sealed class ChangeArchiveReplayer
         return next is null ? end == header.Revision : SkipChangesInDoubt(changes, next);
     }
 
-    /// <summary>Takes the users and settings of a list that the replay did not need for its keys, if they settle <see cref="TablesInDoubt"/>.</summary>
+    /// <summary>
+    /// Takes the users and settings of a list that the replay did not need for its keys, if they settle
+    /// <see cref="TablesInDoubt"/>.
+    /// </summary>
     public void ApplyTables(ChangeArchiveReader changes)
     {
         changes.ReadToEnd();
@@ -131,9 +157,14 @@ public sealed class ChangeArchiveReplayer
     }
 
     private static FormatException Diverged(FormattableString how) =>
-        ChangeArchiveReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
+        ChangeArchiveReader.Invalid(
+            $"The changes belong to another history than the backup: {FormattableString.Invariant(how)}."
+        );
 
-    /// <summary>Begins applying a log entry, and compacts all history. <paramref name="revision"/> is assigned to the first change in the log entry.</summary>
+    /// <summary>
+    /// Begins applying a log entry, and compacts all history. <paramref name="revision"/> is assigned to the first
+    /// change in the log entry.
+    /// </summary>
     private void BeginRevision(long revision)
     {
         _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);
@@ -189,7 +220,11 @@ public sealed class ChangeArchiveReplayer
     {
         ArchivedChange change = first.GetValueOrDefault();
         bool isDated = true;
-        for (bool hasChange = first is not null || changes.TryRead(out change); hasChange; hasChange = changes.TryRead(out change))
+        for (
+            bool hasChange = first is not null || changes.TryRead(out change);
+            hasChange;
+            hasChange = changes.TryRead(out change)
+        )
         {
             if (change.Revision > (KeysInDoubt?.Last ?? _state.Revision))
             {
@@ -204,16 +239,22 @@ public sealed class ChangeArchiveReplayer
             }
         }
 
-        // A change without a time is never known to be later than the target, so name only those up to the first list that was written after it.
+        // A change without a time is never known to be later than the target, so name only those up to the first list
+        // that was written after it.
         return isDated;
     }
 
     /// <summary>The list's changes of tables that the store does not have.</summary>
-    private IEnumerable<TableChange> Unused(ChangeArchiveReader list) => list.TableChanges.Where(change => change.Index > _tablesIndex);
+    private IEnumerable<TableChange> Unused(ChangeArchiveReader list) =>
+        list.TableChanges.Where(change => change.Index > _tablesIndex);
 
-    /// <summary>The revisions around a change of tables tell its order. Only a change at the restored revision needs its time.</summary>
+    /// <summary>
+    /// The revisions around a change of tables tell its order. Only a change at the restored revision needs its time.
+    /// </summary>
     private ReplayOrder OrderOf(TableChange change, ChangeArchiveReader list) =>
-        change.Revision < _applied ? ReplayOrder.Before : change.Revision > _covered ? ReplayOrder.After : _target.OrderOf(change, list.Header.TimeMs);
+        change.Revision < _applied ? ReplayOrder.Before
+        : change.Revision > _covered ? ReplayOrder.After
+        : _target.OrderOf(change, list.Header.TimeMs);
 
     private void UseTablesUpToTarget(ChangeArchiveReader changes)
     {
@@ -223,7 +264,9 @@ public sealed class ChangeArchiveReplayer
         }
 
         _laterTables.Add(changes);
-        foreach (ChangeArchiveReader list in _laterTables.ToArray().Where(list => list.Header.AppliedIndex > _tablesIndex))
+        foreach (
+            ChangeArchiveReader list in _laterTables.ToArray().Where(list => list.Header.AppliedIndex > _tablesIndex)
+        )
         {
             if (HasTablesOfTarget(list))
             {
@@ -260,20 +303,26 @@ public sealed class ChangeArchiveReplayer
         }
     }
 
-    /// <summary>Restores the archived quota limits. Quota usage is not archived, so it is recomputed from the restored keys. Quotas are not enforced during the
-    /// replay.</summary>
+    /// <summary>
+    /// Restores the archived quota limits. Quota usage is not archived, so it is recomputed from the restored keys.
+    /// Quotas are not enforced during the replay.
+    /// </summary>
     private void UseQuotas(QuotaTable archived)
     {
-        IEnumerable<SetQuotaCommand> removals = _state.Quotas.Freeze().All.Where(quota => archived.Find(quota.Prefix.Span) is null)
+        IEnumerable<SetQuotaCommand> removals = _state
+            .Quotas.Freeze()
+            .All.Where(quota => archived.Find(quota.Prefix.Span) is null)
             .Select(quota => new SetQuotaCommand(quota.Prefix));
-        IEnumerable<SetQuotaCommand> updates = archived.Freeze().All
-            .Where(quota => _state.Quotas.Find(quota.Prefix.Span) is not { } own || (own.MaxBytes, own.MaxKeys) != (quota.MaxBytes, quota.MaxKeys))
+        IEnumerable<SetQuotaCommand> updates = archived
+            .Freeze()
+            .All.Where(quota =>
+                _state.Quotas.Find(quota.Prefix.Span) is not { } own
+                || (own.MaxBytes, own.MaxKeys) != (quota.MaxBytes, quota.MaxKeys)
+            )
             .Select(quota => new SetQuotaCommand(quota.Prefix, quota.MaxBytes, quota.MaxKeys));
         foreach (SetQuotaCommand command in removals.Concat(updates))
         {
-            foreach (object? _ in command.Execute(_state))
-            {
-            }
+            foreach (object? _ in command.Execute(_state)) { }
         }
     }
 
@@ -283,7 +332,9 @@ public sealed class ChangeArchiveReplayer
         VersionMetadata live = was.Live?.Stamp ?? default;
         if (change.Version == 0 ? !was.IsLive : change.Version != live.Version + 1)
         {
-            throw Diverged($"revision {change.Revision} changes a key from version {live.Version} to version {change.Version}");
+            throw Diverged(
+                $"revision {change.Revision} changes a key from version {live.Version} to version {change.Version}"
+            );
         }
 
         _state.Attribution = change.Attribution;
@@ -305,7 +356,13 @@ public sealed class ChangeArchiveReplayer
     {
         if (_state.Leases.Find(archived.Id) is not { } existing)
         {
-            _state.Leases.Add(archived with { TtlMs = archived.TtlMs == 0 ? UnknownTtlMs : archived.TtlMs, RenewedMs = _state.ClusterTimeMs });
+            _state.Leases.Add(
+                archived with
+                {
+                    TtlMs = archived.TtlMs == 0 ? UnknownTtlMs : archived.TtlMs,
+                    RenewedMs = _state.ClusterTimeMs,
+                }
+            );
         }
         else if (archived.TtlMs != 0 && archived.TtlMs != existing.TtlMs)
         {

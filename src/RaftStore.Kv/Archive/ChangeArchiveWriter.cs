@@ -5,32 +5,52 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Archive;
 
-/// <summary>Writes a store's recent history as a list of archived changes (<see cref="ChangeArchiveFormat"/>), step by step, while the store changes.</summary>
+/// <summary>
+/// Writes a store's recent history as a list of archived changes (<see cref="ChangeArchiveFormat"/>), step by step,
+/// while the store changes.
+/// </summary>
 public static class ChangeArchiveWriter
 {
     /// <summary>Bytes to copy under the read lock at a time: about a hundred changes.</summary>
     private const int BatchBytes = 16 << 10;
 
-    /// <summary>Writes all changes after a revision, up to the reader's revision. Runs lazily, and yields the number of bytes written in each step.</summary>
-    /// <param name="after">The revision after which to start. This revision must be at least <see cref="KvReader.FirstChange"/> minus 1, and at most the
-    /// reader's revision.</param>
+    /// <summary>
+    /// Writes all changes after a revision, up to the reader's revision. Runs lazily, and yields the number of bytes
+    /// written in each step.
+    /// </summary>
+    /// <param name="after">
+    /// The revision after which to start. This revision must be at least <see cref="KvReader.FirstChange"/> minus 1,
+    /// and at most the reader's revision.
+    /// </param>
     /// <param name="nowMs">The wall clock, in milliseconds since 1970.</param>
     /// <param name="previous">The name of the file that holds the changes before these; empty if there is none.</param>
-    /// <exception cref="RevisionCompactedException">The reader has expired, because the memory of its compacted changes was needed.</exception>
-    public static IEnumerable<int> Write(KvReader reader, long after, long nowMs, string previous, IBufferWriter<byte> target)
+    /// <exception cref="RevisionCompactedException">
+    /// The reader has expired, because the memory of its compacted changes was needed.
+    /// </exception>
+    public static IEnumerable<int> Write(
+        KvReader reader,
+        long after,
+        long nowMs,
+        string previous,
+        IBufferWriter<byte> target
+    )
     {
         (KvView view, VersionStore store, long position) = (reader.View, reader.Store, reader.FindFirstChange(after));
         LeasesView leases = view.Table<LeasesView>();
         ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
-        WriteHeader(batch, new(after, view.Revision, view.AppliedIndex, nowMs, view.KeyCount, view.ChangeCount - position), view, previous);
+        WriteHeader(
+            batch,
+            new(after, view.Revision, view.AppliedIndex, nowMs, view.KeyCount, view.ChangeCount - position),
+            view,
+            previous
+        );
         do
         {
             CopyBatch();
             target.Write(batch.WrittenSpan);
             yield return batch.WrittenCount;
             batch.ResetWrittenCount();
-        }
-        while (position < view.ChangeCount);
+        } while (position < view.ChangeCount);
 
         void CopyBatch()
         {
@@ -38,19 +58,36 @@ public static class ChangeArchiveWriter
             for (; position < view.ChangeCount && batch.WrittenCount < BatchBytes; position++)
             {
                 KvItemSpan change = store.EventAt(position).AsSpan();
-                WriteChange(batch, change, change.Stamp.Attribution.IsKnown ? change.Stamp.ClusterTimeMs : nowMs, leases);
+                WriteChange(
+                    batch,
+                    change,
+                    change.Stamp.Attribution.IsKnown ? change.Stamp.ClusterTimeMs : nowMs,
+                    leases
+                );
             }
         }
     }
 
-    private static void WriteHeader(IBufferWriter<byte> target, ChangeArchiveHeader header, KvView view, string previous)
+    private static void WriteHeader(
+        IBufferWriter<byte> target,
+        ChangeArchiveHeader header,
+        KvView view,
+        string previous
+    )
     {
         TableView[] tables = [.. ChangeArchiveFormat.TablesOf(view.Summary.Tables), view.Table<ClockView>()];
         TableChange[] tableChanges = TableChangeLog.Since(view.TableChanges, header.AfterRevision);
         int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + 1;
         target.Write(ChangeArchiveFormat.Magic);
-        target.WriteFields(ChangeArchiveFormat.Pack(RulesVersionTable.FormatOf(view.Summary.Tables), records),
-            header.AfterRevision, header.Revision, header.AppliedIndex, header.TimeMs, header.Keys, header.Changes);
+        target.WriteFields(
+            ChangeArchiveFormat.Pack(RulesVersionTable.FormatOf(view.Summary.Tables), records),
+            header.AfterRevision,
+            header.Revision,
+            header.AppliedIndex,
+            header.TimeMs,
+            header.Keys,
+            header.Changes
+        );
         foreach (TableView table in tables)
         {
             foreach (ReadOnlyMemory<byte> record in table.Records())
@@ -62,8 +99,13 @@ public static class ChangeArchiveWriter
 
         foreach (TableChange change in tableChanges)
         {
-            target.WriteFields(ChangeArchiveFormat.Pack(ChangeArchiveFormat.TableChangeId, ChangeArchiveFormat.TableChangeBytes),
-                change.Index, change.Revision, change.TimeMs, change.ClusterTimeMs);
+            target.WriteFields(
+                ChangeArchiveFormat.Pack(ChangeArchiveFormat.TableChangeId, ChangeArchiveFormat.TableChangeBytes),
+                change.Index,
+                change.Revision,
+                change.TimeMs,
+                change.ClusterTimeMs
+            );
         }
 
         byte[] link = Encoding.UTF8.GetBytes(previous);
@@ -71,12 +113,23 @@ public static class ChangeArchiveWriter
         target.Write(link);
     }
 
-    private static void WriteChange(ArrayBufferWriter<byte> target, in KvItemSpan change, long timeMs, LeasesView leases)
+    private static void WriteChange(
+        ArrayBufferWriter<byte> target,
+        in KvItemSpan change,
+        long timeMs,
+        LeasesView leases
+    )
     {
         long leaseId = change.Version == 0 ? 0 : change.Lease;
         Attribution attribution = change.Stamp.Attribution;
         uint keyBytes = (uint)change.Key.Length | (attribution.IsKnown ? ChangeArchiveFormat.AttributedFlag : 0);
-        target.WriteFields(change.ModRevision, timeMs, change.Version, leaseId, ChangeArchiveFormat.Pack(keyBytes, change.ValueLength));
+        target.WriteFields(
+            change.ModRevision,
+            timeMs,
+            change.Version,
+            leaseId,
+            ChangeArchiveFormat.Pack(keyBytes, change.ValueLength)
+        );
         if (attribution.IsKnown)
         {
             target.WriteFields(attribution.TimeMs, attribution.Account);

@@ -43,17 +43,24 @@ public sealed class ReplayTarget
 
     /// <summary>After the last change that was made at or before a time.</summary>
     /// <param name="timeMs">Milliseconds since 1970.</param>
-    /// <param name="newest">The newest list, which knows the most clocks, and the cluster time at its end; null if there is no list.</param>
-    /// <param name="nowMs">The caller's wall clock. It reveals a leader whose clock was still ahead when the archive ended.</param>
+    /// <param name="newest">
+    /// The newest list, which knows the most clocks, and the cluster time at its end; null if there is no list.
+    /// </param>
+    /// <param name="nowMs">
+    /// The caller's wall clock. It reveals a leader whose clock was still ahead when the archive ended.
+    /// </param>
     public static ReplayTarget AtTime(long timeMs, (ChangeArchiveReader List, long ClusterTimeMs)? newest, long nowMs)
     {
         ClockHistory clocks = newest?.List.Tables.Freeze().Get<ClockView>().History ?? ClockHistory.Empty;
         return new(timeMs, clocks, newest?.ClusterTimeMs ?? 0, nowMs + ClockHistory.ToleranceMs);
     }
 
-    /// <summary>False if the leaders' clocks show that a full backup may be from after the target time, whatever its name says.</summary>
+    /// <summary>
+    /// False if the leaders' clocks show that a full backup may be from after the target time, whatever its name says.
+    /// </summary>
     /// <param name="clusterTimeMs">The cluster time of the backup's last entry.</param>
-    public bool MayStartFrom(long revision, long clusterTimeMs) => revision < _firstDatedRevision || OrderOf(revision, clusterTimeMs) == ReplayOrder.Before;
+    public bool MayStartFrom(long revision, long clusterTimeMs) =>
+        revision < _firstDatedRevision || OrderOf(revision, clusterTimeMs) == ReplayOrder.Before;
 
     internal ReplayOrder OrderOf(in ArchivedChange change)
     {
@@ -68,7 +75,12 @@ public sealed class ReplayTarget
         }
 
         ReplayOrder order = OrderOf(change.Revision, change.TimeMs);
-        return order == ReplayOrder.After && change.Revision <= _bounds.MaxRevision && change.Attribution.TimeMs > _futureMs ? ReplayOrder.Unknown : order;
+        return
+            order == ReplayOrder.After
+            && change.Revision <= _bounds.MaxRevision
+            && change.Attribution.TimeMs > _futureMs
+            ? ReplayOrder.Unknown
+            : order;
     }
 
     /// <param name="writtenMs">When the change was archived.</param>
@@ -84,15 +96,26 @@ public sealed class ReplayTarget
             return writtenMs <= TimeMs ? ReplayOrder.Before : ReplayOrder.Unknown;
         }
 
-        // The history forgets a clock that dated no revision. So within the target's period, the change's own time must agree with its cluster time.
+        // The history forgets a clock that dated no revision. So within the target's period, the change's own time must
+        // agree with its cluster time.
         long clusterMs = change.ClusterTimeMs;
-        bool isAfter = clusterMs > Math.Min(_bounds.MaxClusterMs, _period.UntilMs) || (clusterMs == _period.UntilMs && change.TimeMs > TimeMs);
-        return isAfter ? (change.TimeMs > _futureMs && _period.UntilMs == long.MaxValue ? ReplayOrder.Unknown : ReplayOrder.After)
-            : clusterMs <= _bounds.MinClusterMs && (clusterMs < _period.FromMs || change.TimeMs <= TimeMs) ? ReplayOrder.Before : ReplayOrder.Unknown;
+        bool isAfter =
+            clusterMs > Math.Min(_bounds.MaxClusterMs, _period.UntilMs)
+            || (clusterMs == _period.UntilMs && change.TimeMs > TimeMs);
+        return isAfter
+                ? (
+                    change.TimeMs > _futureMs && _period.UntilMs == long.MaxValue
+                        ? ReplayOrder.Unknown
+                        : ReplayOrder.After
+                )
+            : clusterMs <= _bounds.MinClusterMs && (clusterMs < _period.FromMs || change.TimeMs <= TimeMs)
+                ? ReplayOrder.Before
+            : ReplayOrder.Unknown;
     }
 
     private ReplayOrder OrderOf(long revision, long clusterTimeMs) =>
         revision > _bounds.MaxRevision ? ReplayOrder.After
         : revision <= _bounds.MinRevision || clusterTimeMs <= _bounds.MinClusterMs ? ReplayOrder.Before
-        : clusterTimeMs <= _bounds.MaxClusterMs ? ReplayOrder.Unknown : ReplayOrder.After;
+        : clusterTimeMs <= _bounds.MaxClusterMs ? ReplayOrder.Unknown
+        : ReplayOrder.After;
 }

@@ -4,19 +4,44 @@ namespace RaftStore.Kv.Auth;
 public sealed class AccountPermissions
 {
     /// <summary>The permissions of an anonymous caller.</summary>
-    public static readonly AccountPermissions None = new([], AdminPermissions.None, isAuthenticated: false, isRoot: false);
+    public static readonly AccountPermissions None = new(
+        [],
+        AdminPermissions.None,
+        isAuthenticated: false,
+        isRoot: false
+    );
 
-    /// <summary>All permissions. Granted to the role <see cref="AuthRole.Root"/>, and to every caller while authentication is off.</summary>
-    public static readonly AccountPermissions All =
-        new([new KeyPermission(KeyRange.From(default), KeyAccess.Read | KeyAccess.Write)], AdminPermissions.All, isAuthenticated: true, isRoot: true);
+    /// <summary>
+    /// All permissions. Granted to the role <see cref="AuthRole.Root"/>, and to every caller while authentication is
+    /// off.
+    /// </summary>
+    public static readonly AccountPermissions All = new(
+        [new KeyPermission(KeyRange.From(default), KeyAccess.Read | KeyAccess.Write)],
+        AdminPermissions.All,
+        isAuthenticated: true,
+        isRoot: true
+    );
 
     private readonly bool _isRoot;
     private Action<KeyRange, KeyAccess>? _observer;
 
-    private AccountPermissions(IReadOnlyList<KeyPermission> permissions, AdminPermissions admin, bool isAuthenticated, bool isRoot)
+    private AccountPermissions(
+        IReadOnlyList<KeyPermission> permissions,
+        AdminPermissions admin,
+        bool isAuthenticated,
+        bool isRoot
+    )
     {
-        Readable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Read)).Select(permission => permission.Keys));
-        Writable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Write)).Select(permission => permission.Keys));
+        Readable = new RangeSet(
+            permissions
+                .Where(permission => permission.Access.HasFlag(KeyAccess.Read))
+                .Select(permission => permission.Keys)
+        );
+        Writable = new RangeSet(
+            permissions
+                .Where(permission => permission.Access.HasFlag(KeyAccess.Write))
+                .Select(permission => permission.Keys)
+        );
         Admin = admin;
         IsAuthenticated = isAuthenticated;
         _isRoot = isRoot;
@@ -31,19 +56,31 @@ public sealed class AccountPermissions
     /// <summary>The permissions to administer the cluster.</summary>
     public AdminPermissions Admin { get; }
 
-    /// <summary>The keys that the caller may read. The observer does not see checks that use this set directly.</summary>
+    /// <summary>
+    /// The keys that the caller may read. The observer does not see checks that use this set directly.
+    /// </summary>
     internal RangeSet Readable { get; }
 
-    /// <summary>The keys that the caller may write. The observer does not see checks that use this set directly.</summary>
+    /// <summary>
+    /// The keys that the caller may write. The observer does not see checks that use this set directly.
+    /// </summary>
     internal RangeSet Writable { get; }
 
     /// <summary>The union of the permissions of these roles.</summary>
-    public static AccountPermissions Of(IReadOnlyCollection<AuthRole> roles) => roles.Any(role => role.Name == AuthRole.Root)
-        ? All
-        : new AccountPermissions([.. roles.SelectMany(role => role.Permissions)], roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
-            isAuthenticated: true, isRoot: false);
+    public static AccountPermissions Of(IReadOnlyCollection<AuthRole> roles) =>
+        roles.Any(role => role.Name == AuthRole.Root)
+            ? All
+            : new AccountPermissions(
+                [.. roles.SelectMany(role => role.Permissions)],
+                roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
+                isAuthenticated: true,
+                isRoot: false
+            );
 
-    /// <summary>Returns a copy that reports each check to <paramref name="observer"/>. Use the observer to find out which keys a request accesses.</summary>
+    /// <summary>
+    /// Returns a copy that reports each check to <paramref name="observer"/>. Use the observer to find out which keys a
+    /// request accesses.
+    /// </summary>
     public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> observer)
     {
         AccountPermissions observed = (AccountPermissions)MemberwiseClone();
@@ -58,7 +95,8 @@ public sealed class AccountPermissions
     public bool MayRead(KeyRange range) => May(range, Readable);
 
     /// <summary>True if the caller may read every key that <paramref name="other"/> allows to read.</summary>
-    public bool MayReadAllOf(AccountPermissions other) => other == this || other.Readable.Within(KeyRange.From(default)).All(Readable.Contains);
+    public bool MayReadAllOf(AccountPermissions other) =>
+        other == this || other.Readable.Within(KeyRange.From(default)).All(Readable.Contains);
 
     /// <summary>True if the caller may write the key.</summary>
     public bool MayWrite(ReadOnlySpan<byte> key) => May(key, Writable);

@@ -13,7 +13,10 @@ public enum AdminPermissions : byte
     /// <summary>Read and change the cluster's settings, and compact the history.</summary>
     Settings = 1 << 1,
 
-    /// <summary>Read and change users, roles and tokens. This permission implies all others, because the caller can grant itself any of them.</summary>
+    /// <summary>
+    /// Read and change users, roles and tokens. This permission implies all others, because the caller can grant itself
+    /// any of them.
+    /// </summary>
     Auth = 1 << 2,
 
     /// <summary>Download all data.</summary>

@@ -2,8 +2,10 @@ using System.Text.Unicode;
 
 namespace RaftStore.Kv.Auth;
 
-/// <summary>Writes and reads the fields of a record. Numbers take eight bytes; strings and keys are length-prefixed. After a read error, all later reads return
-/// empty values and <see cref="IsAtEnd"/> stays false.</summary>
+/// <summary>
+/// Writes and reads the fields of a record. Numbers take eight bytes; strings and keys are length-prefixed. After a
+/// read error, all later reads return empty values and <see cref="IsAtEnd"/> stays false.
+/// </summary>
 internal ref struct AuthCodec(ReadOnlySpan<byte> source)
 {
     private ReadOnlySpan<byte> _rest = source;
@@ -29,11 +31,15 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
         }
     }
 
-    internal long ReadNumber() => Take(sizeof(long)) is { IsEmpty: false } bytes ? BinaryPrimitives.ReadInt64LittleEndian(bytes) : 0;
+    internal long ReadNumber() =>
+        Take(sizeof(long)) is { IsEmpty: false } bytes ? BinaryPrimitives.ReadInt64LittleEndian(bytes) : 0;
 
     internal byte[] ReadBytes() => Take(ReadNumber()).ToArray();
 
-    /// <summary>Reads UTF-8 and rejects invalid bytes. Replacing invalid bytes with U+FFFD could make the record too long for a snapshot.</summary>
+    /// <summary>
+    /// Reads UTF-8 and rejects invalid bytes. Replacing invalid bytes with U+FFFD could make the record too long for a
+    /// snapshot.
+    /// </summary>
     internal string ReadText()
     {
         ReadOnlySpan<byte> text = Take(ReadNumber());
@@ -52,7 +58,10 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
         return texts;
     }
 
-    /// <summary>Reads the number of elements that follow. The count is invalid unless at least eight bytes remain for each element.</summary>
+    /// <summary>
+    /// Reads the number of elements that follow. The count is invalid unless at least eight bytes remain for each
+    /// element.
+    /// </summary>
     internal int ReadCount()
     {
         long count = ReadNumber();

@@ -1,7 +1,9 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>A platform whose JSON Web Tokens are logins (ADR 56). Its public keys are part of the record, so logins go on while it is down. An empty text
-/// means that a setting is absent.</summary>
+/// <summary>
+/// A platform whose JSON Web Tokens are logins (ADR 56). Its public keys are part of the record, so logins go on while
+/// it is down. An empty text means that a setting is absent.
+/// </summary>
 /// <param name="Name">Unique among issuers.</param>
 /// <param name="Url">The claim <c>iss</c> of its tokens; unique among issuers.</param>
 public sealed record AuthIssuer(string Name, string Url) : AuthRecord(Name)
@@ -38,12 +40,15 @@ public sealed record AuthIssuer(string Name, string Url) : AuthRecord(Name)
     /// <summary>A number for one of the keys, by which a <see cref="Credential"/> names it.</summary>
     public long IdOf(string key) => IdOf(target => AuthCodec.Write(target, key));
 
-    /// <summary>A number for one of the rules, by which a <see cref="Credential"/> names it. It changes with the audiences.</summary>
-    public long IdOf(IssuerRule rule) => IdOf(target =>
-    {
-        AuthCodec.Write(target, Audiences);
-        rule.Write(target);
-    });
+    /// <summary>
+    /// A number for one of the rules, by which a <see cref="Credential"/> names it. It changes with the audiences.
+    /// </summary>
+    public long IdOf(IssuerRule rule) =>
+        IdOf(target =>
+        {
+            AuthCodec.Write(target, Audiences);
+            rule.Write(target);
+        });
 
     internal static AuthIssuer Read(string name, ref AuthCodec source)
     {
@@ -64,7 +69,10 @@ public sealed record AuthIssuer(string Name, string Url) : AuthRecord(Name)
             rules[i] = IssuerRule.Read(ref source);
         }
 
-        return issuer with { Rules = rules };
+        return issuer with
+        {
+            Rules = rules,
+        };
     }
 
     private protected override void WriteRest(IBufferWriter<byte> target)
@@ -104,7 +112,10 @@ public sealed record SignOnEndpoints(string Authorization, string Token, string 
     public static readonly SignOnEndpoints None = new("", "", "");
 }
 
-/// <summary>Says what the holder of certain claims may do. A rule is either for bearer tokens, and names a user, or for people, and names roles.</summary>
+/// <summary>
+/// Says what the holder of certain claims may do. A rule is either for bearer tokens, and names a user, or for people,
+/// and names roles.
+/// </summary>
 /// <param name="Claims">All of these must match.</param>
 /// <param name="User">The user as which a bearer token acts. The first matching rule counts.</param>
 /// <param name="Roles">The roles of a person who signs on. All matching rules count.</param>
@@ -114,7 +125,8 @@ public sealed record IssuerRule(IReadOnlyList<ClaimPattern> Claims, string User,
     public bool IsForPeople => User.Length == 0;
 
     /// <summary>True if both rules have the same content.</summary>
-    public bool IsSameAs(IssuerRule other) => User == other.User && Claims.SequenceEqual(other.Claims) && Roles.SequenceEqual(other.Roles);
+    public bool IsSameAs(IssuerRule other) =>
+        User == other.User && Claims.SequenceEqual(other.Claims) && Roles.SequenceEqual(other.Roles);
 
     internal static IssuerRule Read(ref AuthCodec source)
     {

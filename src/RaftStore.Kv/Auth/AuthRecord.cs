@@ -26,15 +26,20 @@ public abstract record AuthRecord(string Name)
     public bool IsSameAs(AuthRecord other) => Id == other.Id;
 
     /// <summary>True if both records are stored as the same bytes.</summary>
-    public bool HasSameContentAs(AuthRecord? other) => other is not null && ToRecord().AsSpan().SequenceEqual(other.ToRecord());
+    public bool HasSameContentAs(AuthRecord? other) =>
+        other is not null && ToRecord().AsSpan().SequenceEqual(other.ToRecord());
 
     /// <summary>True if the text is a valid name: 1 to <see cref="MaxNameLength"/> characters.</summary>
     public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
 
-    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. The HTTP API creates only such names. A URL cannot name "." or "..",
-    /// so they could never be deleted.</summary>
-    public static bool IsPlainName(string text) => text is not ("." or "..")
-        && text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
+    /// <summary>
+    /// True for a short name of letters, digits, '.', '_' and '-'. The HTTP API creates only such names. A URL cannot
+    /// name "." or "..", so they could never be deleted.
+    /// </summary>
+    public static bool IsPlainName(string text) =>
+        text is not ("." or "..")
+        && text.Length is >= 1 and <= MaxPlainNameLength
+        && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
 
     internal byte[] ToRecord()
     {
@@ -54,7 +59,11 @@ public abstract record AuthRecord(string Name)
         AuthRecord? read = (AuthRecordKind)kind switch
         {
             AuthRecordKind.Role => AuthRole.Read(name, ref source),
-            AuthRecordKind.User or AuthRecordKind.Token or AuthRecordKind.Person => AuthAccount.Read(name, (AuthRecordKind)kind, ref source),
+            AuthRecordKind.User or AuthRecordKind.Token or AuthRecordKind.Person => AuthAccount.Read(
+                name,
+                (AuthRecordKind)kind,
+                ref source
+            ),
             AuthRecordKind.Issuer => AuthIssuer.Read(name, ref source),
             _ => null,
         };
@@ -83,5 +92,6 @@ internal enum AuthRecordKind : long
 internal readonly record struct AuthRecordId(AuthRecordKind Kind, string Name) : IComparable<AuthRecordId>
 {
     /// <inheritdoc/>
-    public int CompareTo(AuthRecordId other) => Kind == other.Kind ? string.CompareOrdinal(Name, other.Name) : Kind.CompareTo(other.Kind);
+    public int CompareTo(AuthRecordId other) =>
+        Kind == other.Kind ? string.CompareOrdinal(Name, other.Name) : Kind.CompareTo(other.Kind);
 }

@@ -4,9 +4,13 @@ namespace RaftStore.Kv.Auth;
 /// <param name="Name">Unique among roles.</param>
 /// <param name="Permissions">The permissions for keys.</param>
 /// <param name="Admin">The permissions to administer the cluster.</param>
-public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissions, AdminPermissions Admin) : AuthRecord(Name)
+public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissions, AdminPermissions Admin)
+    : AuthRecord(Name)
 {
-    /// <summary>The role that may do everything. This role always exists, and always has all permissions, regardless of its stored record.</summary>
+    /// <summary>
+    /// The role that may do everything. This role always exists, and always has all permissions, regardless of its
+    /// stored record.
+    /// </summary>
     public const string Root = "root";
 
     internal override AuthRecordKind Kind => AuthRecordKind.Role;
@@ -22,7 +26,10 @@ public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissi
             bool hasEnd = source.ReadNumber() == 1;
             byte[] start = source.ReadBytes();
             byte[] end = source.ReadBytes();
-            permissions[i] = new KeyPermission(hasEnd ? KeyRange.Between(start, end) : KeyRange.From(start), (KeyAccess)(access & 3));
+            permissions[i] = new KeyPermission(
+                hasEnd ? KeyRange.Between(start, end) : KeyRange.From(start),
+                (KeyAccess)(access & 3)
+            );
             isValid &= access is > 0 and <= (long)(KeyAccess.Read | KeyAccess.Write) && (hasEnd || end.Length == 0);
         }
 

@@ -7,14 +7,24 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Puts the caller's key into the queue of a lock; see <see cref="LockClaim"/>. If the caller is in the queue already, it keeps its place, and its key
-/// is written only if the value changes.</summary>
+/// <summary>
+/// Puts the caller's key into the queue of a lock; see <see cref="LockClaim"/>. If the caller is in the queue already,
+/// it keeps its place, and its key is written only if the value changes.
+/// </summary>
 /// <param name="Name">The lock's name.</param>
-/// <param name="Owner">The owner of a new lease; see <see cref="KvLease.LockOwner"/>. If a claim has this non-empty owner, its lease is used instead.</param>
-/// <param name="TtlMs">The time to live of the claim's lease, in milliseconds. With a <see cref="Lease"/>, 0 leaves that lease as it is.</param>
+/// <param name="Owner">
+/// The owner of a new lease; see <see cref="KvLease.LockOwner"/>. If a claim has this non-empty owner, its lease is
+/// used instead.
+/// </param>
+/// <param name="TtlMs">
+/// The time to live of the claim's lease, in milliseconds. With a <see cref="Lease"/>, 0 leaves that lease as it is.
+/// </param>
 /// <param name="Waits">True to join the queue if somebody else holds the lock.</param>
-/// <remarks>A transaction could not do this in one entry, because the key contains the id of a lease that does not exist yet.
-/// <para>Read a successful result with <see cref="ClaimOf"/>, <see cref="IsHolder"/> and <see cref="RequestOf"/>.</para>
+/// <remarks>A transaction could not do this in one entry, because the key contains the id of a lease that does not
+/// exist yet.
+/// <para>
+/// Read a successful result with <see cref="ClaimOf"/>, <see cref="IsHolder"/> and <see cref="RequestOf"/>.
+/// </para>
 /// <code>
 ///  0  kind 12, format 1, flags (bit 0: waits, 1: must exist, 2: has a value), 0
 ///  4  u32  bytes of the name
@@ -25,7 +35,9 @@ namespace RaftStore.Kv.Commands;
 /// 32  the name, the owner as UTF-8, and the value
 /// </code>
 /// </remarks>
-public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long TtlMs, bool Waits) : ICommand<AcquireLockCommand>, IKvCommand
+public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long TtlMs, bool Waits)
+    : ICommand<AcquireLockCommand>,
+        IKvCommand
 {
     private const int HeaderBytes = 32;
     private const byte WaitsFlag = 1;
@@ -38,10 +50,14 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     /// <summary>The id of the claim's lease; 0 to use the owner's lease, or else a new one.</summary>
     public long Lease { get; init; }
 
-    /// <summary>The key's value. Null gives a new key the owner as its value, and keeps the value of an existing key.</summary>
+    /// <summary>
+    /// The key's value. Null gives a new key the owner as its value, and keeps the value of an existing key.
+    /// </summary>
     public byte[]? Value { get; init; }
 
-    /// <summary>True to refuse the command with <see cref="KvStatus.KeyNotFound"/> unless the caller is in the queue already.</summary>
+    /// <summary>
+    /// True to refuse the command with <see cref="KvStatus.KeyNotFound"/> unless the caller is in the queue already.
+    /// </summary>
     public bool MustExist { get; init; }
 
     /// <inheritdoc/>
@@ -57,11 +73,16 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         return new LockClaim(key.Key, key.Lease, key.CreateRevision, key.ModRevision);
     }
 
-    /// <summary>True if the caller holds the lock. The result's version is then the fencing token, and otherwise 0.</summary>
+    /// <summary>
+    /// True if the caller holds the lock. The result's version is then the fencing token, and otherwise 0.
+    /// </summary>
     public static bool IsHolder(in KvResult result) => result.Version > 0;
 
-    /// <summary>Tells the requests apart that share a claim: 0 for the one that created it, and otherwise the request's log index, which its result carries
-    /// as the version of an extra part. That part's revision is the one at which the request found the claim.</summary>
+    /// <summary>
+    /// Tells the requests apart that share a claim: 0 for the one that created it, and otherwise the request's log
+    /// index, which its result carries as the version of an extra part. That part's revision is the one at which the
+    /// request found the claim.
+    /// </summary>
     public static long RequestOf(in KvResult result) => result.Parts.Count == 0 ? 0 : result.Parts[0].Version;
 
     /// <inheritdoc/>
@@ -121,7 +142,8 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
             bytes.Slice(HeaderBytes, (int)nameBytes).ToArray(),
             Encoding.UTF8.GetString(owner),
             TtlMs: BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]),
-            Waits: (bytes[2] & WaitsFlag) != 0)
+            Waits: (bytes[2] & WaitsFlag) != 0
+        )
         {
             Lease = BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]),
             Value = hasValue ? bytes[^(int)valueBytes..].ToArray() : null,
@@ -131,9 +153,13 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         return keepsTtl || KvLease.IsTtl(command.TtlMs) ? null : "a lock request has no valid time to live";
     }
 
-    /// <remarks>A new TTL changes when the keys of an existing lease expire, so the caller must also be allowed to renew that lease.</remarks>
+    /// <remarks>
+    /// A new TTL changes when the keys of an existing lease expire, so the caller must also be allowed to renew that
+    /// lease.
+    /// </remarks>
     bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        permissions.MayWrite(LockClaim.RangeOf(Name)) && (state is null || state.MayControlLease(FindLease(state), permissions));
+        permissions.MayWrite(LockClaim.RangeOf(Name))
+        && (state is null || state.MayControlLease(FindLease(state), permissions));
 
     KvResult ICommand<AcquireLockCommand>.Apply(ApplyContext entry)
     {
@@ -165,7 +191,9 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         return result;
     }
 
-    /// <summary>The lease that the command names, or else the lease of its owner's claim; 0 if a new lease is needed.</summary>
+    /// <summary>
+    /// The lease that the command names, or else the lease of its owner's claim; 0 if a new lease is needed.
+    /// </summary>
     private long FindLease(KvState state)
     {
         if (Lease != 0)
@@ -203,9 +231,15 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         KeyVersion? existing = isQueued ? state.Versions.Find(key).Live : null;
         if (existing is null || (Value is not null && !existing.Value.Value.SequenceEqual(Value)))
         {
-            // An ordinary key with the same name must not become the claim. Its old create revision would put it ahead of the holder.
+            // An ordinary key with the same name must not become the claim. Its old create revision would put it ahead
+            // of the holder.
             KvCondition condition = isQueued ? KvCondition.None : new KvCondition(KvConditionKind.NotExists, 0);
-            KvResult put = new PutCommand(key, Value ?? Encoding.UTF8.GetBytes(Owner), condition, lease: LeaseBinding.Of(lease)).Execute(entry);
+            KvResult put = new PutCommand(
+                key,
+                Value ?? Encoding.UTF8.GetBytes(Owner),
+                condition,
+                lease: LeaseBinding.Of(lease)
+            ).Execute(entry);
             if (put.Status != KvStatus.Done)
             {
                 return put;

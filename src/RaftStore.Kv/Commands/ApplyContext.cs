@@ -6,7 +6,9 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The entry being applied: the state it changes, the work it still has to do, and the result for its proposer.</summary>
+/// <summary>
+/// The entry being applied: the state it changes, the work it still has to do, and the result for its proposer.
+/// </summary>
 internal sealed class ApplyContext(KvState state)
 {
     /// <summary>A longer copy is not reused, so that one large transaction does not hold memory for good.</summary>
@@ -24,18 +26,25 @@ internal sealed class ApplyContext(KvState state)
     /// <summary>True while an entry is being applied.</summary>
     internal bool IsOpen { get; private set; }
 
-    /// <summary>The result for the proposer. The result is not final until the entry's remaining work is done.</summary>
+    /// <summary>
+    /// The result for the proposer. The result is not final until the entry's remaining work is done.
+    /// </summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the checks of quotas and cost for all its operations, which then skip their own. A second check could
-    /// fail halfway through the transaction, because the transaction's deletes add tombstones.</summary>
+    /// <summary>
+    /// True once a transaction has passed the checks of quotas and cost for all its operations, which then skip their
+    /// own. A second check could fail halfway through the transaction, because the transaction's deletes add
+    /// tombstones.
+    /// </summary>
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
     internal ResultSizeBudget Inline { get; set; }
 
-    /// <summary>A hint for the next put: the B+tree leaf in which its key probably belongs. A wrong hint is harmless, and only makes the key lookup
-    /// slower.</summary>
+    /// <summary>
+    /// A hint for the next put: the B+tree leaf in which its key probably belongs. A wrong hint is harmless, and only
+    /// makes the key lookup slower.
+    /// </summary>
     internal IndexNode? LikelyLeaf { get; set; }
 
     /// <summary>The permissions of the entry's caller.</summary>
@@ -69,13 +78,18 @@ internal sealed class ApplyContext(KvState state)
     }
 
     /// <summary>Builds the result of a command that did not create a revision.</summary>
-    /// <param name="held">The item that failed the condition, if any. The result omits the item's value, because a client is never sent
-    /// the value when a condition fails.</param>
-    internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0, held?.AsSpan().WithoutValue().ToItem());
+    /// <param name="held">
+    /// The item that failed the condition, if any. The result omits the item's value, because a client is never sent
+    /// the value when a condition fails.
+    /// </param>
+    internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) =>
+        new(status, state.Revision, 0, 0, held?.AsSpan().WithoutValue().ToItem());
 
     /// <summary>Builds the result of a command that is refused because of who holds a lock.</summary>
-    /// <param name="holder">Null if the lock is free. The result's item has the owner as its value, because the caller may not be allowed to read the
-    /// key.</param>
+    /// <param name="holder">
+    /// Null if the lock is free. The result's item has the owner as its value, because the caller may not be allowed to
+    /// read the key.
+    /// </param>
     internal KvResult Refused(KvStatus status, LockClaim? holder)
     {
         if (holder is null)
@@ -84,10 +98,15 @@ internal sealed class ApplyContext(KvState state)
         }
 
         byte[] owner = Encoding.UTF8.GetBytes(holder.Owner ?? "");
-        return Unchanged(status) with { Previous = new KvItem(holder.Key, owner, holder.Token, holder.ModRevision, Version: 1, holder.Lease) };
+        return Unchanged(status) with
+        {
+            Previous = new KvItem(holder.Key, owner, holder.Token, holder.ModRevision, Version: 1, holder.Lease),
+        };
     }
 
-    /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="ResultSizeBudget.Read"/>.</summary>
+    /// <summary>
+    /// Reads a range as it is now, or as it was at the query's revision; see <see cref="ResultSizeBudget.Read"/>.
+    /// </summary>
     internal KvResult Read(in RangeQuery query)
     {
         if (query.Revision != 0 && !new RevisionBounds(state.CompactedRevision, state.Revision).Allow(query.Revision))
@@ -96,12 +115,21 @@ internal sealed class ApplyContext(KvState state)
         }
 
         ResultSizeBudget budget = Inline;
-        KvResult result = budget.Read(state.Versions, query, state.Versions.CountLive(query.Range), ChangeId.Latest, state.LastChange);
+        KvResult result = budget.Read(
+            state.Versions,
+            query,
+            state.Versions.CountLive(query.Range),
+            ChangeId.Latest,
+            state.LastChange
+        );
         Inline = budget;
         return result;
     }
 
-    /// <summary>Copies a command for work that outlasts its span. The copy is valid until the next call, so no result may refer to it.</summary>
+    /// <summary>
+    /// Copies a command for work that outlasts its span. The copy is valid until the next call, so no result may refer
+    /// to it.
+    /// </summary>
     internal ReadOnlyMemory<byte> Keep(ReadOnlySpan<byte> command)
     {
         if (command.Length > MaxReusedBytes)
@@ -118,14 +146,20 @@ internal sealed class ApplyContext(KvState state)
         return _kept.AsMemory(0, command.Length);
     }
 
-    /// <summary>Defers the rest of a long command to later calls of <see cref="Continue"/>, so that the apply thread can do other work in between. Readers
-    /// never see a partly applied command.</summary>
-    /// <param name="rest">The remaining work. The enumerator must yield after each version that it changes. Calls can be nested: work that the enumerator
-    /// itself passes to <c>ContinueWith</c> starts at the enumerator's next yield.</param>
+    /// <summary>
+    /// Defers the rest of a long command to later calls of <see cref="Continue"/>, so that the apply thread can do
+    /// other work in between. Readers never see a partly applied command.
+    /// </summary>
+    /// <param name="rest">
+    /// The remaining work. The enumerator must yield after each version that it changes. Calls can be nested: work that
+    /// the enumerator itself passes to <c>ContinueWith</c> starts at the enumerator's next yield.
+    /// </param>
     internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
-    /// <param name="maxVersions">Maximum number of versions to change. On return, this argument has been reduced by the amount of work done.</param>
+    /// <param name="maxVersions">
+    /// Maximum number of versions to change. On return, this argument has been reduced by the amount of work done.
+    /// </param>
     /// <returns>True if no work is left.</returns>
     internal bool Continue(ref int maxVersions)
     {

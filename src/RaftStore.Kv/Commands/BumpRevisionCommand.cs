@@ -3,9 +3,14 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the store's revision and compacts all history, so that revisions from another store cannot be mistaken for this store's own.</summary>
-/// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store's revision is already higher, the command keeps that revision and only compacts
-/// history.</param>
+/// <summary>
+/// Raises the store's revision and compacts all history, so that revisions from another store cannot be mistaken for
+/// this store's own.
+/// </summary>
+/// <param name="Revision">
+/// From 1 to <see cref="MaxRevision"/>. If the store's revision is already higher, the command keeps that revision and
+/// only compacts history.
+/// </param>
 /// <remarks>
 /// <code>
 ///  0  kind 21, format 1, flags 0, 0
@@ -15,7 +20,10 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct BumpRevisionCommand(long Revision) : ICommand<BumpRevisionCommand>, IKvCommand
 {
-    /// <summary>The highest target revision. Many JSON parsers keep only 53 bits of a number; this limit leaves half of that range for later writes.</summary>
+    /// <summary>
+    /// The highest target revision. Many JSON parsers keep only 53 bits of a number; this limit leaves half of that
+    /// range for later writes.
+    /// </summary>
     public const long MaxRevision = 1L << 52;
 
     /// <inheritdoc/>
@@ -40,7 +48,8 @@ public readonly record struct BumpRevisionCommand(long Revision) : ICommand<Bump
         return command.Revision is > 0 and <= MaxRevision ? null : $"a bump names revision {command.Revision}";
     }
 
-    bool ICommand<BumpRevisionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
+    bool ICommand<BumpRevisionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.Admin.HasFlag(AdminPermissions.Settings);
 
     KvResult ICommand<BumpRevisionCommand>.Apply(ApplyContext entry)
     {

@@ -4,8 +4,11 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>. If the auth table
-/// is no longer at the expected revision, the command fails and the proposer must retry.</summary>
+/// <summary>
+/// Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of
+/// <see cref="Tables.AuthView"/>. If the auth table is no longer at the expected revision, the command fails and the
+/// proposer must retry.
+/// </summary>
 /// <param name="Revision">The expected revision.</param>
 /// <param name="IsEnabled">Whether authentication is on after the change.</param>
 /// <remarks>
@@ -49,12 +52,19 @@ public sealed record AuthChange(long Revision, bool IsEnabled) : IKvCommand
 }
 
 /// <summary>Executes an <see cref="AuthChange"/>.</summary>
-internal readonly record struct ChangeAuthCommand(long Revision, bool IsEnabled, AuthRecord[] Puts, AuthRecordId[] Removals) : ICommand<ChangeAuthCommand>
+internal readonly record struct ChangeAuthCommand(
+    long Revision,
+    bool IsEnabled,
+    AuthRecord[] Puts,
+    AuthRecordId[] Removals
+) : ICommand<ChangeAuthCommand>
 {
     public static byte Kind => 17;
 
-    /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. This command can add only a little data, because the number of
-    /// users, roles and tokens is limited.</remarks>
+    /// <remarks>
+    /// Returns false, so that an operator can revoke permissions while disks are full. This command can add only a
+    /// little data, because the number of users, roles and tokens is limited.
+    /// </remarks>
     public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     public static string? Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)
@@ -75,7 +85,14 @@ internal readonly record struct ChangeAuthCommand(long Revision, bool IsEnabled,
             removals[i] = new AuthRecordId((AuthRecordKind)source.ReadNumber(), source.ReadText());
         }
 
-        if (!source.IsAtEnd || bytes[2] != 0 || bytes[3] != 0 || revision < 0 || isEnabled is not (0 or 1) || Array.IndexOf(puts, null) >= 0)
+        if (
+            !source.IsAtEnd
+            || bytes[2] != 0
+            || bytes[3] != 0
+            || revision < 0
+            || isEnabled is not (0 or 1)
+            || Array.IndexOf(puts, null) >= 0
+        )
         {
             return "a change of users and roles is malformed";
         }
@@ -84,7 +101,8 @@ internal readonly record struct ChangeAuthCommand(long Revision, bool IsEnabled,
         return null;
     }
 
-    bool ICommand<ChangeAuthCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Auth);
+    bool ICommand<ChangeAuthCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.Admin.HasFlag(AdminPermissions.Auth);
 
     KvResult ICommand<ChangeAuthCommand>.Apply(ApplyContext entry)
     {
@@ -95,7 +113,8 @@ internal readonly record struct ChangeAuthCommand(long Revision, bool IsEnabled,
 
         if (entry.State.Auth.Current.IsEnabled && !IsEnabled)
         {
-            // As in etcd, turning authentication off ends all logins, because anyone can modify any account while authentication is off.
+            // As in etcd, turning authentication off ends all logins, because anyone can modify any account while
+            // authentication is off.
             entry.State.Tables.Get<LoginTable>().Clear();
         }
 
@@ -103,8 +122,10 @@ internal readonly record struct ChangeAuthCommand(long Revision, bool IsEnabled,
         entry.State.Auth.Change(IsEnabled, Puts, Removals);
         foreach (AuthRecordId id in Removals.Concat(Puts.Select(record => record.Id)))
         {
-            if (before.Content.GetValueOrDefault(id) is AuthAccount former
-                && (entry.State.Auth.Current.Content.GetValueOrDefault(id) as AuthAccount)?.Number != former.Number)
+            if (
+                before.Content.GetValueOrDefault(id) is AuthAccount former
+                && (entry.State.Auth.Current.Content.GetValueOrDefault(id) as AuthAccount)?.Number != former.Number
+            )
             {
                 entry.State.Tables.Get<FormerAccountTable>().Add(former);
             }

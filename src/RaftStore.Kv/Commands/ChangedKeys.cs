@@ -2,14 +2,19 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The keys that a transaction changes. In the HTTP API, a transaction must not put a key twice, or both put and delete
-/// it. Deletes may overlap each other. The two branches may change the same key, because only one branch is executed.</summary>
+/// <summary>
+/// The keys that a transaction changes. In the HTTP API, a transaction must not put a key twice, or both put and delete
+/// it. Deletes may overlap each other. The two branches may change the same key, because only one branch is executed.
+/// </summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {
     private readonly List<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> _puts = new(expectedPuts);
     private readonly List<(KeyRange Range, TransactionBranchNode Branch)> _deletes = [];
 
-    /// <summary>Returns the error, or null. The check takes O(n log n) time for n operations, unless many of them use the same key.</summary>
+    /// <summary>
+    /// Returns the error, or null. The check takes O(n log n) time for n operations, unless many of them use the same
+    /// key.
+    /// </summary>
     internal static string? Check(TransactionPlan plan)
     {
         ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
@@ -19,7 +24,9 @@ internal sealed class ChangedKeys(int expectedPuts)
             : null;
     }
 
-    /// <summary>A fast path for the usual case: keys with distinct hashes are distinct, so no sorting is needed.</summary>
+    /// <summary>
+    /// A fast path for the usual case: keys with distinct hashes are distinct, so no sorting is needed.
+    /// </summary>
     private static bool HaveDistinctHashes(ReadOnlySpan<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> puts)
     {
         Span<ulong> hashes = stackalloc ulong[puts.Length];
@@ -75,7 +82,11 @@ internal sealed class ChangedKeys(int expectedPuts)
         puts.Sort(static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
         for (int i = 0; i < puts.Length; i++)
         {
-            for (int other = i + 1; other < puts.Length && puts[other].Key.Span.SequenceEqual(puts[i].Key.Span); other++)
+            for (
+                int other = i + 1;
+                other < puts.Length && puts[other].Key.Span.SequenceEqual(puts[i].Key.Span);
+                other++
+            )
             {
                 if (!puts[i].Branch.Excludes(puts[other].Branch))
                 {
@@ -86,7 +97,11 @@ internal sealed class ChangedKeys(int expectedPuts)
 
         foreach ((KeyRange range, TransactionBranchNode branch) in _deletes)
         {
-            for (int i = ~puts.BinarySearch(new RangeStartComparable(range)); i < puts.Length && range.Contains(puts[i].Key.Span); i++)
+            for (
+                int i = ~puts.BinarySearch(new RangeStartComparable(range));
+                i < puts.Length && range.Contains(puts[i].Key.Span);
+                i++
+            )
             {
                 if (!branch.Excludes(puts[i].Branch))
                 {
@@ -99,9 +114,11 @@ internal sealed class ChangedKeys(int expectedPuts)
     }
 
     /// <summary>Makes a binary search find the first key at or after the start of a range.</summary>
-    private readonly struct RangeStartComparable(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)>
+    private readonly struct RangeStartComparable(KeyRange range)
+        : IComparable<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)>
     {
-        public int CompareTo((ReadOnlyMemory<byte> Key, TransactionBranchNode Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
+        public int CompareTo((ReadOnlyMemory<byte> Key, TransactionBranchNode Branch) other) =>
+            range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
     }
 
     /// <summary>One of the two branches of a transaction.</summary>
@@ -116,7 +133,11 @@ internal sealed class ChangedKeys(int expectedPuts)
         /// <summary>True if the two branches are mutually exclusive.</summary>
         internal bool Excludes(TransactionBranchNode other)
         {
-            for (TransactionBranchNode own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))
+            for (
+                TransactionBranchNode own = this;
+                own != other;
+                (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!)
+            )
             {
                 if (ReferenceEquals(own.Plan, other.Plan))
                 {

@@ -4,10 +4,15 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Records when leases were last renewed in memory, so that they can expire. Their next renewal must go through the log. Only the leader proposes this
-/// command.</summary>
-/// <param name="Leases">From 1 to <see cref="MaxCount"/> leases. Those that are not <see cref="KvLease.IsRenewedInMemory"/> are ignored. The age is in
-/// milliseconds before this entry's cluster time. It is negative if the response to a renewal may still be on its way.</param>
+/// <summary>
+/// Records when leases were last renewed in memory, so that they can expire. Their next renewal must go through the
+/// log. Only the leader proposes this command.
+/// </summary>
+/// <param name="Leases">
+/// From 1 to <see cref="MaxCount"/> leases. Those that are not <see cref="KvLease.IsRenewedInMemory"/> are ignored. The
+/// age is in milliseconds before this entry's cluster time. It is negative if the response to a renewal may still be on
+/// its way.
+/// </param>
 /// <remarks>
 /// <code>
 ///  0  kind 25, format 1, flags 0, 0
@@ -15,7 +20,9 @@ namespace RaftStore.Kv.Commands;
 ///  8  for each lease: i64 its id, i64 the age of its last renewal
 /// </code>
 /// </remarks>
-public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, long AgeMs)> Leases) : ICommand<CheckpointLeasesCommand>, IKvCommand
+public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, long AgeMs)> Leases)
+    : ICommand<CheckpointLeasesCommand>,
+        IKvCommand
 {
     /// <summary>Maximum number of leases in one command.</summary>
     public const int MaxCount = RenewLeasesCommand.MaxCount;
@@ -27,7 +34,8 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
     public static bool IsRequest => false;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, [.. Leases.SelectMany(lease => new[] { lease.Id, lease.AgeMs })]);
+    public ReadOnlyMemory<byte> Encode() =>
+        CommandLayout.EncodeNumbers(Kind, [.. Leases.SelectMany(lease => new[] { lease.Id, lease.AgeMs })]);
 
     /// <inheritdoc/>
     public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
@@ -55,7 +63,8 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
         {
             if (state.Leases.Find(id) is { IsRenewedInMemory: true } lease)
             {
-                // An overdue lease ends at this entry's time, so the leader can still expire earlier leases while this entry is pending.
+                // An overdue lease ends at this entry's time, so the leader can still expire earlier leases while this
+                // entry is pending.
                 state.Leases.Checkpoint(lease, state.ClusterTimeMs - Math.Min(ageMs, lease.TtlMs));
             }
         }
@@ -69,11 +78,14 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
     public static string? Check(ReadOnlySpan<byte> bytes)
     {
         int count = CountOf(bytes);
-        string? error = count is >= 1 and <= MaxCount ? CommandLayout.CheckNumbers(bytes, 2 * count)
+        string? error = count is >= 1 and <= MaxCount
+            ? CommandLayout.CheckNumbers(bytes, 2 * count)
             : $"a checkpoint of {bytes.Length} bytes has no lease, or more than {MaxCount}";
         for (int i = 0; i < count && error is null; i++)
         {
-            error = CommandLayout.NumberAt(bytes, (2 * i) + 1) is < -KvLease.MinTtlMs or > KvLease.MaxTtlMs ? "a renewal has an impossible age" : null;
+            error = CommandLayout.NumberAt(bytes, (2 * i) + 1) is < -KvLease.MinTtlMs or > KvLease.MaxTtlMs
+                ? "a renewal has an impossible age"
+                : null;
         }
 
         return error;

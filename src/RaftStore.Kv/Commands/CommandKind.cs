@@ -24,14 +24,19 @@ internal abstract class CommandKind
     /// <inheritdoc cref="ICommand{TSelf}.IsRequest"/>
     internal abstract bool IsRequest { get; }
 
-    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>; see <see cref="ICommand{TSelf}.IsAllowed"/>.</summary>
+    /// <summary>
+    /// Whether a caller may send a command that has passed <see cref="Check"/>; see
+    /// <see cref="ICommand{TSelf}.IsAllowed"/>.
+    /// </summary>
     internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state);
 
     /// <summary>Validates a command. Returns the error, or null.</summary>
     internal abstract string? Check(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Checks the caller's permissions and applies the command, which must have passed <see cref="Check"/>. This is the only place where an entry's
-    /// permissions are checked.</summary>
+    /// <summary>
+    /// Checks the caller's permissions and applies the command, which must have passed <see cref="Check"/>. This is the
+    /// only place where an entry's permissions are checked.
+    /// </summary>
     /// <returns>The result for the proposer.</returns>
     internal abstract KvResult Apply(ReadOnlySpan<byte> bytes, ApplyContext entry);
 }
@@ -53,7 +58,8 @@ internal sealed class CommandKind<TCommand> : CommandKind
     internal override bool IsRequest => TCommand.IsRequest;
 
     internal override bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state) =>
-        permissions.IsUnrestricted || (TCommand.Read(bytes, out TCommand command) is null && command.IsAllowed(permissions, state));
+        permissions.IsUnrestricted
+        || (TCommand.Read(bytes, out TCommand command) is null && command.IsAllowed(permissions, state));
 
     internal override string? Check(ReadOnlySpan<byte> bytes) => TCommand.Check(bytes);
 

@@ -34,15 +34,22 @@ internal static class CommandLayout
     /// <summary>Checks that a command consists of exactly <c>count</c> numbers.</summary>
     /// <returns>The error, or null.</returns>
     internal static string? CheckNumbers(ReadOnlySpan<byte> bytes, int count, byte knownFlags = 0) =>
-        bytes.Length == NumbersAt + (sizeof(long) * count) && (bytes[2] & ~knownFlags) == 0 && bytes[3] == 0
+        bytes.Length == NumbersAt + (sizeof(long) * count)
+        && (bytes[2] & ~knownFlags) == 0
+        && bytes[3] == 0
         && BinaryPrimitives.ReadUInt32LittleEndian(bytes[NumberCountAt..]) == count
             ? null
             : $"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} are not a command of kind {bytes[0]}";
 
-    /// <summary>Reads one number from a command that has passed <see cref="CheckNumbers"/> or <see cref="ReadKeyed"/>.</summary>
+    /// <summary>
+    /// Reads one number from a command that has passed <see cref="CheckNumbers"/> or <see cref="ReadKeyed"/>.
+    /// </summary>
     internal static long NumberAt(ReadOnlySpan<byte> bytes, int position) => bytes[NumbersAt..].FieldAt(position);
 
-    /// <summary>Encodes a command that consists of the length of a key, numbers, and that key. The key may also be a prefix, or a lock's name.</summary>
+    /// <summary>
+    /// Encodes a command that consists of the length of a key, numbers, and that key. The key may also be a prefix, or
+    /// a lock's name.
+    /// </summary>
     internal static byte[] EncodeKeyed(byte kind, ReadOnlySpan<byte> key, params ReadOnlySpan<long> numbers)
     {
         byte[] command = [.. EncodeNumbers(kind, numbers), .. key];
@@ -55,7 +62,12 @@ internal static class CommandLayout
     internal static byte[]? ReadKeyed(ReadOnlySpan<byte> bytes, int count)
     {
         int keyBytes = bytes.Length - NumbersAt - (sizeof(long) * count);
-        if (keyBytes < 0 || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[KeyBytesAt..]) != keyBytes)
+        if (
+            keyBytes < 0
+            || bytes[2] != 0
+            || bytes[3] != 0
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[KeyBytesAt..]) != keyBytes
+        )
         {
             return null;
         }
@@ -77,8 +89,10 @@ internal static class CommandLayout
     {
         if (!condition.IsWellFormed)
         {
-            throw new ArgumentException($"Condition {condition.Kind} cannot have revision {condition.Revision}.",
-                nameof(condition));
+            throw new ArgumentException(
+                $"Condition {condition.Kind} cannot have revision {condition.Revision}.",
+                nameof(condition)
+            );
         }
 
         WriteStart(target, kind, flags);
@@ -92,7 +106,13 @@ internal static class CommandLayout
     /// <param name="knownFlags">The flags that are valid for this kind of command.</param>
     /// <param name="keyBytes">The key length from the header, which the caller must validate.</param>
     /// <returns>The error, or null.</returns>
-    internal static string? ReadKeyWrite(ReadOnlySpan<byte> bytes, int headerBytes, byte knownFlags, out long keyBytes, out KvCondition condition)
+    internal static string? ReadKeyWrite(
+        ReadOnlySpan<byte> bytes,
+        int headerBytes,
+        byte knownFlags,
+        out long keyBytes,
+        out KvCondition condition
+    )
     {
         keyBytes = 0;
         condition = default;
@@ -107,13 +127,19 @@ internal static class CommandLayout
         }
 
         keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[KeyBytesAt..]);
-        condition = new KvCondition((KvConditionKind)bytes[3], BinaryPrimitives.ReadInt64LittleEndian(bytes[ConditionRevisionAt..]));
+        condition = new KvCondition(
+            (KvConditionKind)bytes[3],
+            BinaryPrimitives.ReadInt64LittleEndian(bytes[ConditionRevisionAt..])
+        );
         return condition.IsWellFormed
             ? null
             : $"condition {bytes[3]} with revision {condition.Revision} of command kind {bytes[0]} is not known to this version";
     }
 
-    /// <summary>Decodes a command if its kind is <c>TCommand</c>. The command must be a no-op, or have passed <see cref="KvCommand.Check"/>.</summary>
+    /// <summary>
+    /// Decodes a command if its kind is <c>TCommand</c>. The command must be a no-op, or have passed
+    /// <see cref="KvCommand.Check"/>.
+    /// </summary>
     internal static bool TryRead<TCommand>(ReadOnlySpan<byte> bytes, out TCommand command)
         where TCommand : struct, ICommand<TCommand>, allows ref struct
     {
@@ -126,8 +152,10 @@ internal static class CommandLayout
     {
         if (!KvCommand.IsKeyLength(key.Length))
         {
-            throw new ArgumentOutOfRangeException(nameof(key),
-                $"A key must have 1 to {HardLimits.MaxKeyBytes} bytes, not {key.Length}.");
+            throw new ArgumentOutOfRangeException(
+                nameof(key),
+                $"A key must have 1 to {HardLimits.MaxKeyBytes} bytes, not {key.Length}."
+            );
         }
     }
 }

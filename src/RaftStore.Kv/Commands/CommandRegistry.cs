@@ -3,8 +3,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Every kind of command that this build supports.</summary>
 internal static class CommandRegistry
 {
-    private static readonly CommandKind?[] ByNumber = IndexByNumber(
-    [
+    private static readonly CommandKind?[] ByNumber = IndexByNumber([
         new CommandKind<PutCommand>(),
         new CommandKind<DeleteCommand>(),
         new CommandKind<DeleteRangeCommand>(),
@@ -50,14 +49,18 @@ internal static class CommandRegistry
     }
 
     /// <summary>The kind of a command; null if the command is empty or its kind is unknown to this build.</summary>
-    internal static CommandKind? Find(ReadOnlySpan<byte> command) => !command.IsEmpty && command[0] < ByNumber.Length ? ByNumber[command[0]] : null;
+    internal static CommandKind? Find(ReadOnlySpan<byte> command) =>
+        !command.IsEmpty && command[0] < ByNumber.Length ? ByNumber[command[0]] : null;
 
     private static CommandKind?[] IndexByNumber(CommandKind[] kinds)
     {
         CommandKind?[] byNumber = new CommandKind?[kinds.Max(kind => kind.Number) + 1];
         foreach (CommandKind kind in kinds)
         {
-            KvInvariant.Check(kind.Number > 0 && byNumber[kind.Number] is null, "two command kinds have the same number, or one has no number");
+            KvInvariant.Check(
+                kind.Number > 0 && byNumber[kind.Number] is null,
+                "two command kinds have the same number, or one has no number"
+            );
             byNumber[kind.Number] = kind;
         }
 

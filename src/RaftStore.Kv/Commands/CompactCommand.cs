@@ -22,7 +22,9 @@ public readonly record struct CompactCommand(long Revision) : ICommand<CompactCo
     public ReadOnlyMemory<byte> Encode() => Encode(Revision);
 
     /// <summary>Encodes the command.</summary>
-    /// <param name="revision">At least 0. The revision is compared with the store's history only when the command is applied.</param>
+    /// <param name="revision">
+    /// At least 0. The revision is compared with the store's history only when the command is applied.
+    /// </param>
     /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
     public static byte[] Encode(long revision)
     {
@@ -46,7 +48,8 @@ public readonly record struct CompactCommand(long Revision) : ICommand<CompactCo
         return command.Revision < 0 ? $"a compaction names revision {command.Revision}" : null;
     }
 
-    bool ICommand<CompactCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
+    bool ICommand<CompactCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.Admin.HasFlag(AdminPermissions.Settings);
 
     KvResult ICommand<CompactCommand>.Apply(ApplyContext entry)
     {
@@ -56,7 +59,11 @@ public readonly record struct CompactCommand(long Revision) : ICommand<CompactCo
             return entry.Unchanged(KvStatus.FutureRevision);
         }
 
-        if (Revision == 0 && state.CompactedRevision == 0 && state.Tables.Get<CompactionTable>() is { IsZeroCompacted: false } table)
+        if (
+            Revision == 0
+            && state.CompactedRevision == 0
+            && state.Tables.Get<CompactionTable>() is { IsZeroCompacted: false } table
+        )
         {
             table.IsZeroCompacted = true;
             return entry.Unchanged(KvStatus.Done);

@@ -56,7 +56,13 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
     {
         CommandLayout.CheckKey(key);
         byte[] command = new byte[HeaderBytes + key.Length];
-        CommandLayout.WriteKeyWrite(command, Kind, key.Length, condition, wantsPrevious ? CommandLayout.WantsPreviousFlag : (byte)0);
+        CommandLayout.WriteKeyWrite(
+            command,
+            Kind,
+            key.Length,
+            condition,
+            wantsPrevious ? CommandLayout.WantsPreviousFlag : (byte)0
+        );
         key.CopyTo(command.AsSpan(HeaderBytes));
         return command;
     }
@@ -68,7 +74,13 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
     public static string? Read(ReadOnlySpan<byte> bytes, out DeleteCommand command)
     {
         command = default;
-        string? error = CommandLayout.ReadKeyWrite(bytes, HeaderBytes, CommandLayout.WantsPreviousFlag, out long keyBytes, out KvCondition condition);
+        string? error = CommandLayout.ReadKeyWrite(
+            bytes,
+            HeaderBytes,
+            CommandLayout.WantsPreviousFlag,
+            out long keyBytes,
+            out KvCondition condition
+        );
         if (error is not null)
         {
             return error;
@@ -88,7 +100,8 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & CommandLayout.WantsPreviousFlag) != 0;
 
     bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        permissions.MayWrite(Key) && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || permissions.MayRead(Key));
+        permissions.MayWrite(Key)
+        && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || permissions.MayRead(Key));
 
     KvResult ICommand<DeleteCommand>.Apply(ApplyContext entry)
     {

@@ -6,7 +6,8 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Deletes all keys of a range in one revision.</summary>
-/// <remarks>If the previous items are requested, the result has either one part per item or a <see cref="KvResult.Deferred"/>.
+/// <remarks>If the previous items are requested, the result has either one part per item or a
+/// <see cref="KvResult.Deferred"/>.
 /// <code>
 ///  0  kind 3, format 1, flags (bit 0: the range has an end, bit 1: the previous items are wanted in the result), 0
 ///  4  u32  bytes of the start, which is inclusive; 0 to start at the first key
@@ -29,9 +30,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
 
     /// <summary>Creates a command that deletes a range.</summary>
     public DeleteRangeCommand(KeyRange range, bool wantsPrevious = false)
-        : this(range.Start.Span, range.End is { } end ? end.Span : [], range.End is not null, wantsPrevious)
-    {
-    }
+        : this(range.Start.Span, range.End is { } end ? end.Span : [], range.End is not null, wantsPrevious) { }
 
     private DeleteRangeCommand(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool hasEnd, bool wantsPrevious)
     {
@@ -65,11 +64,13 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     /// <summary>True if the result should contain the previous items.</summary>
     internal bool WantsPrevious { get; }
 
-    internal KeyRange Range => HasEnd ? KeyRange.Between(Start.ToArray(), End.ToArray()) : KeyRange.From(Start.ToArray());
+    internal KeyRange Range =>
+        HasEnd ? KeyRange.Between(Start.ToArray(), End.ToArray()) : KeyRange.From(Start.ToArray());
 
     /// <summary>Encodes the command.</summary>
     /// <exception cref="ArgumentException">The range's start or end exceeds the maximum key length.</exception>
-    public static byte[] Encode(KeyRange range, bool wantsPrevious = false) => new DeleteRangeCommand(range, wantsPrevious).ToBytes();
+    public static byte[] Encode(KeyRange range, bool wantsPrevious = false) =>
+        new DeleteRangeCommand(range, wantsPrevious).ToBytes();
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => ToBytes();
@@ -98,7 +99,12 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
             return $"a range delete claims a start of {startBytes} and an end of {endBytes} bytes, but {rest.Length} bytes follow";
         }
 
-        command = new DeleteRangeCommand(rest[..(int)startBytes], rest[(int)startBytes..], hasEnd, (bytes[2] & WantsPreviousFlag) != 0);
+        command = new DeleteRangeCommand(
+            rest[..(int)startBytes],
+            rest[(int)startBytes..],
+            hasEnd,
+            (bytes[2] & WantsPreviousFlag) != 0
+        );
         return null;
     }
 
@@ -136,7 +142,11 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Start.Length, HardLimits.MaxKeyBytes);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(End.Length, HardLimits.MaxKeyBytes);
         byte[] command = new byte[HeaderBytes + Start.Length + End.Length];
-        CommandLayout.WriteStart(command, Kind, (byte)((HasEnd ? HasEndFlag : 0) | (WantsPrevious ? WantsPreviousFlag : 0)));
+        CommandLayout.WriteStart(
+            command,
+            Kind,
+            (byte)((HasEnd ? HasEndFlag : 0) | (WantsPrevious ? WantsPreviousFlag : 0))
+        );
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(StartBytesAt), Start.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(EndBytesAt), End.Length);
         Start.CopyTo(command.AsSpan(HeaderBytes));
@@ -150,7 +160,8 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         IndexCursor at = state.Versions.Index.Seek(range.Start.Span);
         while (true)
         {
-            at = at.SkipDead(ChangeId.Latest, direction: 1) ?? throw new KvInvariantException("a range held fewer keys than were counted");
+            at = at.SkipDead(ChangeId.Latest, direction: 1)
+                ?? throw new KvInvariantException("a range held fewer keys than were counted");
             state.Versions.Index.PrefetchAfter(at);
             state.Delete(new KeyLookupResult(at with { Position = at.Position + 1 }, state.Versions[at.Slot.Address]));
             if (--count == 0)

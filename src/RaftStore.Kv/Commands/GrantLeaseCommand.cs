@@ -16,10 +16,14 @@ namespace RaftStore.Kv.Commands;
 /// 16  i64  the time to live
 /// </code>
 /// </remarks>
-public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
+public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false)
+    : ICommand<GrantLeaseCommand>,
+        IKvCommand
 {
-    /// <summary>The number of lease ids set aside for each log entry. An entry's lease ids start at the entry's log index multiplied by this constant, so
-    /// a new id rarely collides with the id of an existing lease.</summary>
+    /// <summary>
+    /// The number of lease ids set aside for each log entry. An entry's lease ids start at the entry's log index
+    /// multiplied by this constant, so a new id rarely collides with the id of an existing lease.
+    /// </summary>
     internal const int IdsPerEntry = 1024;
 
     private const byte SessionFlag = 1;
@@ -44,13 +48,16 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
             return error;
         }
 
-        command = new GrantLeaseCommand(CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1), bytes[2] == SessionFlag);
-        return KvLease.IsTtl(command.TtlMs)
-            ? null
-            : $"a lease cannot have a time to live of {command.TtlMs} ms";
+        command = new GrantLeaseCommand(
+            CommandLayout.NumberAt(bytes, 0),
+            CommandLayout.NumberAt(bytes, 1),
+            bytes[2] == SessionFlag
+        );
+        return KvLease.IsTtl(command.TtlMs) ? null : $"a lease cannot have a time to live of {command.TtlMs} ms";
     }
 
-    bool ICommand<GrantLeaseCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.IsAuthenticated;
+    bool ICommand<GrantLeaseCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.IsAuthenticated;
 
     KvResult ICommand<GrantLeaseCommand>.Apply(ApplyContext entry)
     {
@@ -66,23 +73,35 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
         }
 
         return state.HasCapacityFor(LeasesView.StoredBytesEach)
-            ? entry.Unchanged(KvStatus.Done) with { Lease = Grant(state, Id, TtlMs, isSingleKey: false, IsSession) }
+            ? entry.Unchanged(KvStatus.Done) with
+            {
+                Lease = Grant(state, Id, TtlMs, isSingleKey: false, IsSession),
+            }
             : entry.Unchanged(KvStatus.QuotaReached);
     }
 
     /// <summary>Creates a lease. <c>id</c> must be unused, or 0 to let the store choose an id.</summary>
-    internal static LeaseGrant Grant(KvState state, long id, long ttlMs, bool isSingleKey, bool isSession = false, string? lockOwner = null)
+    internal static LeaseGrant Grant(
+        KvState state,
+        long id,
+        long ttlMs,
+        bool isSingleKey,
+        bool isSession = false,
+        string? lockOwner = null
+    )
     {
         long chosen = id != 0 ? id : state.Leases.FreeIdFrom(state.AppliedIndex * IdsPerEntry);
-        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey)
-        {
-            Owner = state.Account,
-            IsSession = isSession,
-            LockOwner = lockOwner,
+        state.Leases.Add(
+            new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey)
+            {
+                Owner = state.Account,
+                IsSession = isSession,
+                LockOwner = lockOwner,
 
-            // The same entry puts the claim's key.
-            LockToken = lockOwner is null ? 0 : state.Revision + 1,
-        });
+                // The same entry puts the claim's key.
+                LockToken = lockOwner is null ? 0 : state.Revision + 1,
+            }
+        );
         return new LeaseGrant(chosen, ttlMs);
     }
 }

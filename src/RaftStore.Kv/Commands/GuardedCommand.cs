@@ -5,8 +5,10 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A client's command with a header that holds its credential, its idempotency key and its fence. Each of the three is optional. The credential and
-/// its permissions are checked when the entry is applied.</summary>
+/// <summary>
+/// A client's command with a header that holds its credential, its idempotency key and its fence. Each of the three is
+/// optional. The credential and its permissions are checked when the entry is applied.
+/// </summary>
 /// <remarks>
 /// <code>
 ///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence, 3: the credential is a JWT), 0
@@ -42,9 +44,15 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     /// <summary>The fence and the command, which a retry must repeat exactly.</summary>
     private ReadOnlySpan<byte> Request { get; init; }
 
-    /// <summary>Puts the header in front of an encoded command. If there is nothing to put into it, returns the command itself.</summary>
+    /// <summary>
+    /// Puts the header in front of an encoded command. If there is nothing to put into it, returns the command itself.
+    /// </summary>
     /// <param name="credential">The caller's credential; the default for none.</param>
-    public static ReadOnlyMemory<byte> Encode(in Credential credential, ReadOnlyMemory<byte> command, WriteGuard? guard = null)
+    public static ReadOnlyMemory<byte> Encode(
+        in Credential credential,
+        ReadOnlyMemory<byte> command,
+        WriteGuard? guard = null
+    )
     {
         int flags = 0;
         int credentialBytes = 0;
@@ -102,7 +110,8 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     }
 
     /// <inheritdoc/>
-    public static bool MayGrow(ReadOnlySpan<byte> bytes) => !TryRead(bytes, out GuardedCommand command) || KvCommand.MayGrow(command.Inner);
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) =>
+        !TryRead(bytes, out GuardedCommand command) || KvCommand.MayGrow(command.Inner);
 
     /// <inheritdoc/>
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) =>
@@ -119,8 +128,11 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         return command.Inner.StartsWith(Kind) ? "a command has two headers" : KvCommand.CheckRequest(command.Inner);
     }
 
-    /// <remarks>When the entry is applied, these are not yet the account's permissions, so <c>Apply</c> checks those itself.</remarks>
-    bool ICommand<GuardedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => state is not null || IsAllowed(permissions);
+    /// <remarks>
+    /// When the entry is applied, these are not yet the account's permissions, so <c>Apply</c> checks those itself.
+    /// </remarks>
+    bool ICommand<GuardedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        state is not null || IsAllowed(permissions);
 
     KvResult ICommand<GuardedCommand>.Apply(ApplyContext entry)
     {
@@ -143,7 +155,9 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 
         WriteGuard guard = Guard;
         byte[] inner = Inner.ToArray();
-        return Idempotency.ApplyOnce(entry, Guard.OnceKey, Guard.Acknowledged, Hash128.Of(Request), () => ApplyFenced(entry, guard, inner));
+        return Idempotency.ApplyOnce(entry, Guard.OnceKey, Guard.Acknowledged, Hash128.Of(Request), () =>
+            ApplyFenced(entry, guard, inner)
+        );
     }
 
     private static KvResult ApplyFenced(ApplyContext entry, WriteGuard guard, ReadOnlySpan<byte> command)
@@ -198,7 +212,10 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 
         long acknowledged = 0;
         string? key = null;
-        if ((bytes[2] & OnceFlag) != 0 && !(TryReadField(ref rest, out acknowledged, out key) && Idempotency.IsValid(key, acknowledged)))
+        if (
+            (bytes[2] & OnceFlag) != 0
+            && !(TryReadField(ref rest, out acknowledged, out key) && Idempotency.IsValid(key, acknowledged))
+        )
         {
             return false;
         }
@@ -206,13 +223,22 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         ReadOnlySpan<byte> request = rest;
         long token = 0;
         string? name = null;
-        if ((bytes[2] & FenceFlag) != 0 && !(TryReadField(ref rest, out token, out name) && token > 0 && LockClaim.IsName(name)))
+        if (
+            (bytes[2] & FenceFlag) != 0
+            && !(TryReadField(ref rest, out token, out name) && token > 0 && LockClaim.IsName(name))
+        )
         {
             return false;
         }
 
         WriteGuard? guard = key is null && name is null ? null : new WriteGuard(key, acknowledged, name, token);
-        command = new GuardedCommand { Credential = credential, Guard = guard, Request = request, Inner = rest };
+        command = new GuardedCommand
+        {
+            Credential = credential,
+            Guard = guard,
+            Request = request,
+            Inner = rest,
+        };
         return true;
     }
 

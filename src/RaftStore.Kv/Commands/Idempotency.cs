@@ -5,8 +5,11 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Executes a command at most once. If the same account has used its idempotency key within <see cref="RememberedMs"/>, the store returns the earlier
-/// result and executes nothing. A client can therefore safely retry a write whose outcome is unknown.</summary>
+/// <summary>
+/// Executes a command at most once. If the same account has used its idempotency key within <see cref="RememberedMs"/>,
+/// the store returns the earlier result and executes nothing. A client can therefore safely retry a write whose outcome
+/// is unknown.
+/// </summary>
 public static class Idempotency
 {
     /// <summary>The maximum length of an idempotency key.</summary>
@@ -15,20 +18,35 @@ public static class Idempotency
     /// <summary>How long a result is remembered, in milliseconds of cluster time.</summary>
     public const long RememberedMs = 10 * 60 * 1000;
 
-    /// <summary>The longest result that is remembered, in bytes. For a longer result, the store remembers only that the command was executed.</summary>
+    /// <summary>
+    /// The longest result that is remembered, in bytes. For a longer result, the store remembers only that the command
+    /// was executed.
+    /// </summary>
     internal const int MaxResultBytes = 16 << 10;
 
-    /// <summary>True if the text is a valid idempotency key: 1 to <see cref="MaxKeyLength"/> visible ASCII characters.</summary>
+    /// <summary>
+    /// True if the text is a valid idempotency key: 1 to <see cref="MaxKeyLength"/> visible ASCII characters.
+    /// </summary>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>True if a command may carry this key and this acknowledged sequence number.</summary>
     internal static bool IsValid(string key, long acknowledged) =>
         IsKey(key) && (acknowledged == 0 || (acknowledged > 0 && acknowledged < SessionKey.Parse(key)?.Sequence));
 
-    /// <summary>Returns the remembered result of a key, or else executes the command and remembers its result.</summary>
-    /// <param name="acknowledged">The client no longer needs its session's results up to this sequence number; 0 for none.</param>
+    /// <summary>
+    /// Returns the remembered result of a key, or else executes the command and remembers its result.
+    /// </summary>
+    /// <param name="acknowledged">
+    /// The client no longer needs its session's results up to this sequence number; 0 for none.
+    /// </param>
     /// <param name="request">A hash of the request, which a retry must repeat exactly.</param>
-    internal static KvResult ApplyOnce(ApplyContext entry, string onceKey, long acknowledged, UInt128 request, Func<KvResult> execute)
+    internal static KvResult ApplyOnce(
+        ApplyContext entry,
+        string onceKey,
+        long acknowledged,
+        UInt128 request,
+        Func<KvResult> execute
+    )
     {
         KvState state = entry.State;
 
@@ -37,11 +55,13 @@ public static class Idempotency
         long forgottenMs = state.ClusterTimeMs - RememberedMs;
         state.Results.ForgetUpTo(forgottenMs);
 
-        // The stored result must be looked up before the session is checked. If the result has expired, the lookup evicts it and updates the session's
-        // SettledUpTo.
+        // The stored result must be looked up before the session is checked. If the result has expired, the lookup
+        // evicts it and updates the session's SettledUpTo.
         IdempotencyKey key = new(state.Account, onceKey);
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
-        bool isOpen = SessionKey.Parse(onceKey) is not { } ofSession || IsOpen(state, entry.Permissions, key.Account, ofSession, acknowledged);
+        bool isOpen =
+            SessionKey.Parse(onceKey) is not { } ofSession
+            || IsOpen(state, entry.Permissions, key.Account, ofSession, acknowledged);
         if (found is { } known)
         {
             return known.Digest == digest ? known.ToResult() : entry.Unchanged(KvStatus.KeyReused);
@@ -61,10 +81,22 @@ public static class Idempotency
         return entry.Result;
     }
 
-    /// <summary>Renews the key's session. False if the session has ended, belongs to another account, or may have discarded the key's result.</summary>
-    private static bool IsOpen(KvState state, AccountPermissions permissions, long account, SessionKey key, long acknowledged)
+    /// <summary>
+    /// Renews the key's session. False if the session has ended, belongs to another account, or may have discarded the
+    /// key's result.
+    /// </summary>
+    private static bool IsOpen(
+        KvState state,
+        AccountPermissions permissions,
+        long account,
+        SessionKey key,
+        long acknowledged
+    )
     {
-        if (state.Leases.Find(key.Session) is not { IsSingleKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
+        if (
+            state.Leases.Find(key.Session) is not { IsSingleKey: false } session
+            || (session.Owner != 0 && session.Owner != state.Account)
+        )
         {
             return false;
         }
@@ -86,15 +118,26 @@ public static class Idempotency
         yield return null;
         if (!MayPassLater(entry.Result.Status))
         {
-            // Long results would soon fill the idempotency table. A failed condition holds no value, and is kept whole even if its key is long.
-            KvResult kept = entry.Result.Status == KvStatus.ConditionFailed ? entry.Result : entry.Result.LimitTo(MaxResultBytes);
-            entry.State.Results.Add(new IdempotencyRecord(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, kept));
+            // Long results would soon fill the idempotency table. A failed condition holds no value, and is kept whole
+            // even if its key is long.
+            KvResult kept =
+                entry.Result.Status == KvStatus.ConditionFailed ? entry.Result : entry.Result.LimitTo(MaxResultBytes);
+            entry.State.Results.Add(
+                new IdempotencyRecord(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, kept)
+            );
         }
     }
 
-    /// <summary>True for errors of limits and permissions. They are not stored in the idempotency table, so the client can retry with the
-    /// same key once the cause is fixed.</summary>
-    private static bool MayPassLater(KvStatus status)
-        => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.TooCostly
-            or KvStatus.Forbidden or KvStatus.Unauthenticated;
+    /// <summary>
+    /// True for errors of limits and permissions. They are not stored in the idempotency table, so the client can retry
+    /// with the same key once the cause is fixed.
+    /// </summary>
+    private static bool MayPassLater(KvStatus status) =>
+        status
+            is KvStatus.QuotaReached
+                or KvStatus.PrefixQuotaReached
+                or KvStatus.TooManyLeases
+                or KvStatus.TooCostly
+                or KvStatus.Forbidden
+                or KvStatus.Unauthenticated;
 }

@@ -6,8 +6,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Adds to a number that is stored as decimal text, like Redis's <c>INCRBY</c>. A missing key counts as 0, and an existing key keeps its
-/// lease.</summary>
+/// <summary>
+/// Adds to a number that is stored as decimal text, like Redis's <c>INCRBY</c>. A missing key counts as 0, and an
+/// existing key keeps its lease.
+/// </summary>
 /// <param name="Key">The key.</param>
 /// <param name="Amount">What to add; it may be negative.</param>
 /// <param name="InitialTtlMs">The key's time to live in milliseconds if this command creates it; 0 for none.</param>
@@ -20,9 +22,13 @@ namespace RaftStore.Kv.Commands;
 /// 24  the key
 /// </code>
 /// </remarks>
-public readonly record struct IncrementCommand(byte[] Key, long Amount, long InitialTtlMs) : ICommand<IncrementCommand>, IKvCommand
+public readonly record struct IncrementCommand(byte[] Key, long Amount, long InitialTtlMs)
+    : ICommand<IncrementCommand>,
+        IKvCommand
 {
-    /// <summary>A longer value is not read. A number has at most 20 characters, and may have some white space around it.</summary>
+    /// <summary>
+    /// A longer value is not read. A number has at most 20 characters, and may have some white space around it.
+    /// </summary>
     private const int MaxNumberBytes = 64;
 
     /// <inheritdoc/>
@@ -31,7 +37,9 @@ public readonly record struct IncrementCommand(byte[] Key, long Amount, long Ini
     /// <inheritdoc/>
     public bool HasValidKeys => KvCommand.IsKeyLength(Key.Length);
 
-    /// <summary>The shortest value that an increment writes. The real one is known only when the command is applied.</summary>
+    /// <summary>
+    /// The shortest value that an increment writes. The real one is known only when the command is applied.
+    /// </summary>
     public int ValueBytes => 1;
 
     /// <inheritdoc/>
@@ -52,7 +60,8 @@ public readonly record struct IncrementCommand(byte[] Key, long Amount, long Ini
         return ttlMs == 0 || KvLease.IsTtl(ttlMs) ? null : "an increment has no valid time to live";
     }
 
-    bool ICommand<IncrementCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.MayWrite(Key) && permissions.MayRead(Key);
+    bool ICommand<IncrementCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.MayWrite(Key) && permissions.MayRead(Key);
 
     KvResult ICommand<IncrementCommand>.Apply(ApplyContext entry)
     {
@@ -61,7 +70,10 @@ public readonly record struct IncrementCommand(byte[] Key, long Amount, long Ini
         if (entry.State.Versions.Find(Key).Live is { } live)
         {
             KvItemSpan item = live.AsSpan();
-            if (item.ValueLength > MaxNumberBytes || !long.TryParse(item.Value, NumberStyles.Integer, CultureInfo.InvariantCulture, out number))
+            if (
+                item.ValueLength > MaxNumberBytes
+                || !long.TryParse(item.Value, NumberStyles.Integer, CultureInfo.InvariantCulture, out number)
+            )
             {
                 return entry.Unchanged(KvStatus.NotANumber);
             }
@@ -82,6 +94,9 @@ public readonly record struct IncrementCommand(byte[] Key, long Amount, long Ini
             return result;
         }
 
-        return result with { Previous = entry.State.Versions.Find(Key).Live!.Value.ToItem() };
+        return result with
+        {
+            Previous = entry.State.Versions.Find(Key).Live!.Value.ToItem(),
+        };
     }
 }

@@ -2,25 +2,34 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Validates and inspects encoded commands of any kind. To encode a command, use its own type, such as <see cref="PutCommand"/> or
-/// <see cref="DeleteCommand"/>.</summary>
+/// <summary>
+/// Validates and inspects encoded commands of any kind. To encode a command, use its own type, such as
+/// <see cref="PutCommand"/> or <see cref="DeleteCommand"/>.
+/// </summary>
 public static class KvCommand
 {
-    /// <summary>True if a key can have this many bytes. The cluster's settings may limit the key length further.</summary>
+    /// <summary>
+    /// True if a key can have this many bytes. The cluster's settings may limit the key length further.
+    /// </summary>
     public static bool IsKeyLength(int bytes) => bytes is > 0 and <= HardLimits.MaxKeyBytes;
 
     /// <summary>Validates a command.</summary>
     /// <returns>The error, or null if <see cref="Store.KvStore.Apply"/> can execute the command.</returns>
     public static string? Check(ReadOnlySpan<byte> command) => CommandRegistry.Check(command);
 
-    /// <summary>Validates a command that another node forwarded. A malformed command must be rejected here, because committing it would stop every node.
-    /// Commands that clients may not send are also rejected.</summary>
+    /// <summary>
+    /// Validates a command that another node forwarded. A malformed command must be rejected here, because committing
+    /// it would stop every node. Commands that clients may not send are also rejected.
+    /// </summary>
     /// <returns>The error, or null if the command may be proposed.</returns>
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
         Check(command)
         ?? (CommandRegistry.Find(command)!.IsRequest ? null : $"command kind {command[0]} cannot come from a client");
 
-    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>. This method skips the checks that depend on the state.</summary>
+    /// <summary>
+    /// Whether a caller may send a command that has passed <see cref="Check"/>. This method skips the checks that
+    /// depend on the state.
+    /// </summary>
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>
         CommandRegistry.Find(command)!.IsAllowed(command, permissions, state: null);
 
@@ -28,7 +37,10 @@ public static class KvCommand
     public static void VisitKeys(ReadOnlySpan<byte> command, Action<KeyRange, KeyAccess> visitor) =>
         IsAllowed(command, AccountPermissions.All.WithObserver(visitor));
 
-    /// <summary>Describes a command in one line, such as <c>Put jobs/7</c>: its kind and its first keys, percent-encoded. Values are never included.</summary>
+    /// <summary>
+    /// Describes a command in one line, such as <c>Put jobs/7</c>: its kind and its first keys, percent-encoded. Values
+    /// are never included.
+    /// </summary>
     public static string Describe(ReadOnlySpan<byte> command)
     {
         if (Check(command) is { } error)
@@ -44,18 +56,29 @@ public static class KvCommand
         List<KeyRange> ranges = [];
         VisitKeys(command, (range, _) => ranges.Add(range));
         string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
-        return string.Join(' ', [CommandRegistry.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]);
+        return string.Join(
+            ' ',
+            [CommandRegistry.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]
+        );
 
-        static string Printable(ReadOnlySpan<byte> key) => string.Concat(key[..Math.Min(key.Length, 60)].ToArray()
-            .Select(part => part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"));
+        static string Printable(ReadOnlySpan<byte> key) =>
+            string.Concat(
+                key[..Math.Min(key.Length, 60)]
+                    .ToArray()
+                    .Select(part =>
+                        part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"
+                    )
+            );
     }
 
     /// <summary>The number of the account that sent a valid command; 0 for none.</summary>
-    public static long AccountOf(ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out GuardedCommand guarded) ? guarded.Credential.Account : 0;
+    public static long AccountOf(ReadOnlySpan<byte> command) =>
+        CommandLayout.TryRead(command, out GuardedCommand guarded) ? guarded.Credential.Account : 0;
 
     /// <summary>True if the command can make the store larger.</summary>
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayGrow(command) == true;
 
     /// <summary>True if the command can take long to apply, because it may touch many keys.</summary>
-    public static bool MayBeExpensive(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayBeExpensive(command) == true;
+    public static bool MayBeExpensive(ReadOnlySpan<byte> command) =>
+        CommandRegistry.Find(command)?.MayBeExpensive(command) == true;
 }

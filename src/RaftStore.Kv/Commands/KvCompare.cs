@@ -2,7 +2,9 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The field that a comparison tests. For a missing key, all numeric fields are 0 and there is no value.</summary>
+/// <summary>
+/// The field that a comparison tests. For a missing key, all numeric fields are 0 and there is no value.
+/// </summary>
 public enum KvCompareTarget : byte
 {
     /// <summary>The number of writes to the key since its creation.</summary>
@@ -62,28 +64,39 @@ public enum KvCompareOperator : byte
 /// </code>
 /// </remarks>
 public readonly record struct KvCompare(
-    ReadOnlyMemory<byte> Key, KeyRange? Range, KvCompareTarget Target, KvCompareOperator Operator, long Number, ReadOnlyMemory<byte> Value)
+    ReadOnlyMemory<byte> Key,
+    KeyRange? Range,
+    KvCompareTarget Target,
+    KvCompareOperator Operator,
+    long Number,
+    ReadOnlyMemory<byte> Value
+)
 {
     private const int HeaderBytes = 24;
     private const byte RangeFlag = 1;
     private const byte HasEndFlag = 2;
     private const int OperandBytesPerKey = 1 << 10;
 
-    /// <summary>A key can be deleted only once, but every request can compare it again while all writes wait. So comparisons cost most.</summary>
+    /// <summary>
+    /// A key can be deleted only once, but every request can compare it again while all writes wait. So comparisons
+    /// cost most.
+    /// </summary>
     private const int Weight = 10;
 
     /// <summary>Creates a comparison of a numeric property of one key, such as its version.</summary>
-    public static KvCompare Of(ReadOnlyMemory<byte> key, KvCompareTarget target, KvCompareOperator how, long number)
-        => new(key, null, target, how, number, default);
+    public static KvCompare Of(ReadOnlyMemory<byte> key, KvCompareTarget target, KvCompareOperator how, long number) =>
+        new(key, null, target, how, number, default);
 
     /// <summary>A comparison of the value of one key.</summary>
-    public static KvCompare OfValue(ReadOnlyMemory<byte> key, KvCompareOperator how, ReadOnlyMemory<byte> value)
-        => new(key, null, KvCompareTarget.Value, how, 0, value);
+    public static KvCompare OfValue(ReadOnlyMemory<byte> key, KvCompareOperator how, ReadOnlyMemory<byte> value) =>
+        new(key, null, KvCompareTarget.Value, how, 0, value);
 
     internal int EncodedBytes => HeaderBytes + Key.Length + (Range?.End?.Length ?? 0) + Value.Length;
 
-    /// <summary>The cost of comparing one key of a range, beyond that of reading it. Each KiB of the operand counts as another key, because as many bytes of
-    /// the stored value may be decompressed.</summary>
+    /// <summary>
+    /// The cost of comparing one key of a range, beyond that of reading it. Each KiB of the operand counts as another
+    /// key, because as many bytes of the stored value may be decompressed.
+    /// </summary>
     internal int CostPerKey => (Weight * (1 + (Value.Length / OperandBytesPerKey))) - 1;
 
     /// <summary>Encodes the comparison at the start of a span.</summary>
@@ -106,8 +119,13 @@ public readonly record struct KvCompare(
     /// <summary>The length of the encoded comparison at the start of a span; 0 if it is invalid.</summary>
     internal static int LengthOf(ReadOnlySpan<byte> source)
     {
-        if (source.Length < HeaderBytes || source[0] > (byte)KvCompareTarget.Exists || source[1] > (byte)KvCompareOperator.Greater
-            || source[2] is not (0 or RangeFlag or RangeFlag | HasEndFlag) || source[3] != 0)
+        if (
+            source.Length < HeaderBytes
+            || source[0] > (byte)KvCompareTarget.Exists
+            || source[1] > (byte)KvCompareOperator.Greater
+            || source[2] is not (0 or RangeFlag or RangeFlag | HasEndFlag)
+            || source[3] != 0
+        )
         {
             return 0;
         }
@@ -119,7 +137,12 @@ public readonly record struct KvCompare(
         bool isRange = source[2] != 0;
         bool hasEnd = source[2] > RangeFlag;
         bool hasValue = source[0] == (byte)KvCompareTarget.Value;
-        if (length > source.Length || (!isRange && keyBytes == 0) || (!hasEnd && endBytes > 0) || (!hasValue && valueBytes > 0))
+        if (
+            length > source.Length
+            || (!isRange && keyBytes == 0)
+            || (!hasEnd && endBytes > 0)
+            || (!hasValue && valueBytes > 0)
+        )
         {
             return 0;
         }
@@ -141,10 +164,20 @@ public readonly record struct KvCompare(
             RangeFlag => KeyRange.From(key),
             _ => KeyRange.Between(key, encoded[endAt..valueAt]),
         };
-        return new KvCompare(key, range, (KvCompareTarget)header[0], (KvCompareOperator)header[1], number, encoded[valueAt..]);
+        return new KvCompare(
+            key,
+            range,
+            (KvCompareTarget)header[0],
+            (KvCompareOperator)header[1],
+            number,
+            encoded[valueAt..]
+        );
     }
 
-    /// <summary>Whether the comparison holds for one key. A range comparison must hold for every key; an empty range counts as a missing key.</summary>
+    /// <summary>
+    /// Whether the comparison holds for one key. A range comparison must hold for every key; an empty range counts as a
+    /// missing key.
+    /// </summary>
     /// <param name="live">The key's version; the default value if the key does not exist.</param>
     internal bool Holds(in KvItemSpan live)
     {
@@ -165,12 +198,13 @@ public readonly record struct KvCompare(
         return Holds(number.CompareTo(Number));
     }
 
-    private bool Holds(int order) => Operator switch
-    {
-        KvCompareOperator.Equal => order == 0,
-        KvCompareOperator.NotEqual => order != 0,
-        KvCompareOperator.Less => order < 0,
-        KvCompareOperator.Greater => order > 0,
-        _ => throw new KvInvariantException("a decoded comparison has an unknown operator"),
-    };
+    private bool Holds(int order) =>
+        Operator switch
+        {
+            KvCompareOperator.Equal => order == 0,
+            KvCompareOperator.NotEqual => order != 0,
+            KvCompareOperator.Less => order < 0,
+            KvCompareOperator.Greater => order > 0,
+            _ => throw new KvInvariantException("a decoded comparison has an unknown operator"),
+        };
 }

@@ -8,7 +8,9 @@ public enum KvConditionKind : byte
     /// <summary>No condition: the write always happens.</summary>
     None = 0,
 
-    /// <summary>Write only if the key's mod revision equals the given revision. Revision 0 means that the key must not exist.</summary>
+    /// <summary>
+    /// Write only if the key's mod revision equals the given revision. Revision 0 means that the key must not exist.
+    /// </summary>
     ModRevisionIs = 1,
 
     /// <summary>Write only if the key exists.</summary>
@@ -32,12 +34,13 @@ public readonly record struct KvCondition(KvConditionKind Kind, long Revision)
 
     /// <summary>Whether the condition holds for a key.</summary>
     /// <param name="live">The key's newest version; null if the key does not exist.</param>
-    internal bool Holds(KeyVersion? live) => Kind switch
-    {
-        KvConditionKind.None => true,
-        KvConditionKind.ModRevisionIs => (live?.ModRevision ?? 0) == Revision,
-        KvConditionKind.Exists => live is not null,
-        KvConditionKind.NotExists => live is null,
-        _ => throw new KvInvariantException("a decoded condition has an unknown kind"),
-    };
+    internal bool Holds(KeyVersion? live) =>
+        Kind switch
+        {
+            KvConditionKind.None => true,
+            KvConditionKind.ModRevisionIs => (live?.ModRevision ?? 0) == Revision,
+            KvConditionKind.Exists => live is not null,
+            KvConditionKind.NotExists => live is null,
+            _ => throw new KvInvariantException("a decoded condition has an unknown kind"),
+        };
 }

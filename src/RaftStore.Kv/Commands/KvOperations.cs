@@ -1,6 +1,8 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The operations of one branch of a transaction, in order. Each operation sees the writes of the earlier operations.</summary>
+/// <summary>
+/// The operations of one branch of a transaction, in order. Each operation sees the writes of the earlier operations.
+/// </summary>
 public sealed class KvOperations
 {
     private readonly List<ReadOnlyMemory<byte>> _commands = [];
@@ -9,7 +11,9 @@ public sealed class KvOperations
     /// <summary>The number of operations in this branch.</summary>
     public int Count => _commands.Count;
 
-    /// <summary>False if an operation had an empty or overlong key. An operation with an invalid key is not added.</summary>
+    /// <summary>
+    /// False if an operation had an empty or overlong key. An operation with an invalid key is not added.
+    /// </summary>
     public bool HasValidKeys { get; private set; } = true;
 
     /// <summary>The length of the longest value, in bytes.</summary>
@@ -21,11 +25,14 @@ public sealed class KvOperations
     /// <summary>The number of operations and comparisons, including those of nested transactions.</summary>
     internal int Parts { get; private set; }
 
-    /// <summary>How many of the operations and comparisons in <see cref="Parts"/> may touch more than one key.</summary>
+    /// <summary>
+    /// How many of the operations and comparisons in <see cref="Parts"/> may touch more than one key.
+    /// </summary>
     internal int Ranges { get; private set; }
 
     /// <summary>The ranges that nested transactions compare.</summary>
-    internal IEnumerable<KeyRange> ComparedRanges => _nested?.SelectMany(transaction => transaction.ComparedRanges) ?? [];
+    internal IEnumerable<KeyRange> ComparedRanges =>
+        _nested?.SelectMany(transaction => transaction.ComparedRanges) ?? [];
 
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
     internal int EncodedBytes { get; private set; }
@@ -46,7 +53,10 @@ public sealed class KvOperations
     /// <summary>Adds a read. To read a single key, use <see cref="KeyRange.Only"/>.</summary>
     public void Read(RangeQuery query)
     {
-        if (query.Range.Start.Length <= HardLimits.MaxKeyBytes && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1)
+        if (
+            query.Range.Start.Length <= HardLimits.MaxKeyBytes
+            && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1
+        )
         {
             (Parts, Ranges) = (Parts + 1, Ranges + (query.Range.IsOneKey ? 0 : 1));
             AddEncoded(RangeQueryCodec.Encode(query));

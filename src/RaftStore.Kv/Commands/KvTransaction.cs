@@ -1,7 +1,9 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A list of comparisons and two branches. The success branch runs if all comparisons hold; otherwise the failure branch runs. The chosen branch is
-/// applied atomically, in one revision.</summary>
+/// <summary>
+/// A list of comparisons and two branches. The success branch runs if all comparisons hold; otherwise the failure
+/// branch runs. The chosen branch is applied atomically, in one revision.
+/// </summary>
 /// <remarks>Layout of the command, of kind 7:
 /// <code>
 ///  0  kind 7, format 1, 0, 0
@@ -12,12 +14,18 @@ namespace RaftStore.Kv.Commands;
 ///     each operation: u32 length, then a put or a delete without a condition, a range delete, a read, or a transaction
 /// </code>
 /// </remarks>
-/// <param name="compares">The comparisons. All comparisons, including nested ones, see the state before the transaction.</param>
+/// <param name="compares">
+/// The comparisons. All comparisons, including nested ones, see the state before the transaction.
+/// </param>
 /// <param name="success">Executed if all comparisons hold, or if there are none.</param>
 /// <param name="failure">Executed if any comparison fails.</param>
-public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand
+public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure)
+    : IKvCommand
 {
-    /// <summary>Maximum number of comparisons, and of operations per branch. As in etcd, a nested transaction shares this limit with its parent.</summary>
+    /// <summary>
+    /// Maximum number of comparisons, and of operations per branch. As in etcd, a nested transaction shares this limit
+    /// with its parent.
+    /// </summary>
     public const int MaxOperations = 128;
 
     internal const byte Kind = 7;
@@ -25,31 +33,51 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     internal const int HeaderBytes = 16;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => success.HasValidKeys && failure.HasValidKeys && compares.All(
-        compare => (KvCommand.IsKeyLength(compare.Key.Length) || (compare.Range is not null && compare.Key.IsEmpty))
-            && (compare.Range?.End?.Length ?? 0) <= HardLimits.MaxKeyBytes);
+    public bool HasValidKeys =>
+        success.HasValidKeys
+        && failure.HasValidKeys
+        && compares.All(compare =>
+            (KvCommand.IsKeyLength(compare.Key.Length) || (compare.Range is not null && compare.Key.IsEmpty))
+            && (compare.Range?.End?.Length ?? 0) <= HardLimits.MaxKeyBytes
+        );
 
     /// <inheritdoc/>
     public int ValueBytes => Math.Max(success.ValueBytes, failure.ValueBytes);
 
-    /// <summary>True if no branch can change anything. A read-only transaction can be executed by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
+    /// <summary>
+    /// True if no branch can change anything. A read-only transaction can be executed by
+    /// <see cref="Reads.KvReader.Read(KvTransaction)"/>.
+    /// </summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
-    /// <summary>The number of comparisons plus the number of operations in the longer branch. Nested transactions are included.</summary>
+    /// <summary>
+    /// The number of comparisons plus the number of operations in the longer branch. Nested transactions are included.
+    /// </summary>
     public int Parts => compares.Count + Math.Max(success.Parts, failure.Parts);
 
-    /// <summary>An upper bound on the number of range comparisons and range operations that this transaction runs, whichever branch is chosen.</summary>
-    public int Ranges => compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
+    /// <summary>
+    /// An upper bound on the number of range comparisons and range operations that this transaction runs, whichever
+    /// branch is chosen.
+    /// </summary>
+    public int Ranges =>
+        compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
 
     /// <summary>The ranges that this transaction and its nested ones compare.</summary>
     public IEnumerable<KeyRange> ComparedRanges =>
-        compares.Select(compare => compare.Range).OfType<KeyRange>().Concat(success.ComparedRanges).Concat(failure.ComparedRanges);
+        compares
+            .Select(compare => compare.Range)
+            .OfType<KeyRange>()
+            .Concat(success.ComparedRanges)
+            .Concat(failure.ComparedRanges);
 
     /// <summary>The keys of the puts that name a lease, with its id. Nested transactions are included.</summary>
-    public IEnumerable<(ReadOnlyMemory<byte> Key, long Lease)> LeasedKeys => success.FindLeasedKeys().Concat(failure.FindLeasedKeys());
+    public IEnumerable<(ReadOnlyMemory<byte> Key, long Lease)> LeasedKeys =>
+        success.FindLeasedKeys().Concat(failure.FindLeasedKeys());
 
-    /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
-    /// accepts only plain transactions.</summary>
+    /// <summary>
+    /// Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and
+    /// changes no key twice. The HTTP API accepts only plain transactions.
+    /// </summary>
     /// <returns>The error, or null.</returns>
     public string? Check()
     {
@@ -60,7 +88,9 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] command = new byte[HeaderBytes + compares.Sum(compare => compare.EncodedBytes) + success.EncodedBytes + failure.EncodedBytes];
+        byte[] command = new byte[
+            HeaderBytes + compares.Sum(compare => compare.EncodedBytes) + success.EncodedBytes + failure.EncodedBytes
+        ];
         CommandLayout.WriteStart(command, Kind);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), compares.Count);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), success.Count);

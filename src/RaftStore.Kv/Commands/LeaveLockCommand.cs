@@ -4,8 +4,10 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Deletes the key of a lock request that has given up. The result is <see cref="KvStatus.ConditionFailed"/> if the claim is gone, or if a later
-/// request shares it, since that request may hold the lock by now.</summary>
+/// <summary>
+/// Deletes the key of a lock request that has given up. The result is <see cref="KvStatus.ConditionFailed"/> if the
+/// claim is gone, or if a later request shares it, since that request may hold the lock by now.
+/// </summary>
 /// <param name="Key">The claim's key.</param>
 /// <param name="Token">The claim's token.</param>
 /// <param name="Request">The request's <see cref="AcquireLockCommand.RequestOf"/>.</param>
@@ -18,7 +20,9 @@ namespace RaftStore.Kv.Commands;
 /// 24  the key
 /// </code>
 /// </remarks>
-public readonly record struct LeaveLockCommand(ReadOnlyMemory<byte> Key, long Token, long Request) : ICommand<LeaveLockCommand>, IKvCommand
+public readonly record struct LeaveLockCommand(ReadOnlyMemory<byte> Key, long Token, long Request)
+    : ICommand<LeaveLockCommand>,
+        IKvCommand
 {
     /// <inheritdoc/>
     public static byte Kind => 13;
@@ -47,17 +51,24 @@ public readonly record struct LeaveLockCommand(ReadOnlyMemory<byte> Key, long To
         return null;
     }
 
-    bool ICommand<LeaveLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.MayWrite(Key.Span);
+    bool ICommand<LeaveLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.MayWrite(Key.Span);
 
     KvResult ICommand<LeaveLockCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        if (state.Versions.Find(Key.Span).Live is not { } key || key.Stamp.CreateRevision != Token || !LockClaim.IsClaim(Key.Span, key.Stamp.Lease))
+        if (
+            state.Versions.Find(Key.Span).Live is not { } key
+            || key.Stamp.CreateRevision != Token
+            || !LockClaim.IsClaim(Key.Span, key.Stamp.Lease)
+        )
         {
             return entry.Unchanged(KvStatus.ConditionFailed);
         }
 
-        long lastRequest = state.SharedClaims.LastRequestOf(new LockClaim(Key, key.Stamp.Lease, Token, key.ModRevision));
+        long lastRequest = state.SharedClaims.LastRequestOf(
+            new LockClaim(Key, key.Stamp.Lease, Token, key.ModRevision)
+        );
         if (lastRequest != Request)
         {
             return entry.Unchanged(KvStatus.ConditionFailed);

@@ -4,9 +4,13 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Records a login. A node checks the password, then proposes this command under the cluster's own account.</summary>
+/// <summary>
+/// Records a login. A node checks the password, then proposes this command under the cluster's own account.
+/// </summary>
 /// <param name="Login">The login.</param>
-/// <param name="NowMs">The current time, in milliseconds since 1970. The command removes logins that have expired by this time.</param>
+/// <param name="NowMs">
+/// The current time, in milliseconds since 1970. The command removes logins that have expired by this time.
+/// </param>
 /// <remarks>
 /// <code>
 ///  0  kind 18, format 1, flags 0, 0
@@ -20,10 +24,15 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICommand<LoginCommand>, IKvCommand
 {
-    /// <summary>Maximum number of expired logins that one command removes. Removing this many takes a few milliseconds.</summary>
+    /// <summary>
+    /// Maximum number of expired logins that one command removes. Removing this many takes a few milliseconds.
+    /// </summary>
     private const int MaxRemovals = 1000;
 
-    /// <summary>Beyond <see cref="LoginTable.GuaranteedCount"/> for each user, all logins together may take the quota divided by this.</summary>
+    /// <summary>
+    /// Beyond <see cref="LoginTable.GuaranteedCount"/> for each user, all logins together may take the quota divided by
+    /// this.
+    /// </summary>
     private const int QuotaDivisor = 8;
 
     /// <inheritdoc/>
@@ -33,8 +42,16 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
     public static LoginCommand Extend(LoginSession login) => new(login, NowMs: 0);
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(
-        Kind, unchecked((long)(ulong)Login.Hash), unchecked((long)(ulong)(Login.Hash >> 64)), Login.Account, Login.SecretRevision, Login.ExpiresMs, NowMs);
+    public ReadOnlyMemory<byte> Encode() =>
+        CommandLayout.EncodeNumbers(
+            Kind,
+            unchecked((long)(ulong)Login.Hash),
+            unchecked((long)(ulong)(Login.Hash >> 64)),
+            Login.Account,
+            Login.SecretRevision,
+            Login.ExpiresMs,
+            NowMs
+        );
 
     /// <inheritdoc/>
     public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
@@ -48,13 +65,24 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
             return error;
         }
 
-        UInt128 hash = new(unchecked((ulong)CommandLayout.NumberAt(bytes, 1)), unchecked((ulong)CommandLayout.NumberAt(bytes, 0)));
-        LoginSession login = new(hash, CommandLayout.NumberAt(bytes, 2), CommandLayout.NumberAt(bytes, 3), CommandLayout.NumberAt(bytes, 4));
+        UInt128 hash = new(
+            unchecked((ulong)CommandLayout.NumberAt(bytes, 1)),
+            unchecked((ulong)CommandLayout.NumberAt(bytes, 0))
+        );
+        LoginSession login = new(
+            hash,
+            CommandLayout.NumberAt(bytes, 2),
+            CommandLayout.NumberAt(bytes, 3),
+            CommandLayout.NumberAt(bytes, 4)
+        );
         command = new LoginCommand(login, CommandLayout.NumberAt(bytes, 5));
         return login.IsValid && command.NowMs >= 0 ? null : "a login has numbers that no login can have";
     }
 
-    /// <remarks>Always false. Only the cluster's own account may send this command, and permission checks are skipped for that account.</remarks>
+    /// <remarks>
+    /// Always false. Only the cluster's own account may send this command, and permission checks are skipped for that
+    /// account.
+    /// </remarks>
     bool ICommand<LoginCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => false;
 
     KvResult ICommand<LoginCommand>.Apply(ApplyContext entry)
@@ -80,7 +108,10 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
         return entry.Unchanged(KvStatus.Done);
     }
 
-    /// <summary>True if a user may have one more login. A user may take half of the logins' share that the other users leave free.</summary>
+    /// <summary>
+    /// True if a user may have one more login. A user may take half of the logins' share that the other users leave
+    /// free.
+    /// </summary>
     private static bool HasCapacity(KvState state, LoginTable logins, long own)
     {
         long quotaBytes = state.Limits.EffectiveQuotaBytes;

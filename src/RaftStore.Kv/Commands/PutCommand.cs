@@ -38,7 +38,12 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <param name="wantsPrevious">True if the result should contain the previous item.</param>
     /// <param name="lease">The key's lease.</param>
     public PutCommand(
-        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, LeaseBinding lease = default)
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        KvCondition condition = default,
+        bool wantsPrevious = false,
+        LeaseBinding lease = default
+    )
     {
         Key = key;
         Value = value;
@@ -60,22 +65,33 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     public int ValueBytes => Value.Length;
 
     /// <summary>The number of bytes that the put adds to the store.</summary>
-    internal int StoredBytes(KeyLookupResult was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
+    internal int StoredBytes(KeyLookupResult was) =>
+        Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
 
-    /// <summary>The approximate increase in <see cref="KvState.LiveBytes"/>. A key counts twice if it has a lease, because the
-    /// lease stores its own copy of the key.</summary>
-    internal int GrowthBytes(KeyLookupResult was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
-        + (Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
+    /// <summary>
+    /// The approximate increase in <see cref="KvState.LiveBytes"/>. A key counts twice if it has a lease, because the
+    /// lease stores its own copy of the key.
+    /// </summary>
+    internal int GrowthBytes(KeyLookupResult was) =>
+        StoredBytes(was)
+        - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
+        + (
+            Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0
+                ? Key.Length
+                : 0
+        );
 
     /// <summary>The combined size of the key and its value after the put.</summary>
     internal int BytesAfter(int bytesBefore) => KeepsValue ? bytesBefore : Key.Length + Value.Length;
 
     /// <summary>The key's value after the put.</summary>
-    internal ReadOnlySpan<byte> ValueFor(KeyLookupResult was) => KeepsValue && was.Live is { } live ? live.Value : Value;
+    internal ReadOnlySpan<byte> ValueFor(KeyLookupResult was) =>
+        KeepsValue && was.Live is { } live ? live.Value : Value;
 
     /// <summary>Checks the put against the key's current version.</summary>
     /// <returns>The reason to refuse the put, or <see cref="KvStatus.Done"/>.</returns>
-    internal KvStatus Check(KvState state, KeyLookupResult was) => KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(state, was);
+    internal KvStatus Check(KvState state, KeyLookupResult was) =>
+        KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(state, was);
 
     internal ReadOnlySpan<byte> Key { get; }
 
@@ -88,7 +104,10 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     internal LeaseBinding Lease { get; }
 
-    /// <summary>True to keep the key's current value. If this flag is set, the key must exist and <see cref="Value"/> must be empty.</summary>
+    /// <summary>
+    /// True to keep the key's current value. If this flag is set, the key must exist and <see cref="Value"/> must be
+    /// empty.
+    /// </summary>
     public bool KeepsValue { get; init; }
 
     /// <inheritdoc/>
@@ -100,9 +119,16 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     }
 
     /// <summary>Encodes the whole command.</summary>
-    /// <exception cref="ArgumentException">The key, the value, the condition or the lease is not allowed in a command.</exception>
+    /// <exception cref="ArgumentException">
+    /// The key, the value, the condition or the lease is not allowed in a command.
+    /// </exception>
     public static byte[] Encode(
-        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, LeaseBinding lease = default)
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        KvCondition condition = default,
+        bool wantsPrevious = false,
+        LeaseBinding lease = default
+    )
     {
         CommandLayout.CheckKey(key);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, HardLimits.MaxValueBytes);
@@ -131,7 +157,13 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     {
         command = default;
         const byte flags = CommandLayout.WantsPreviousFlag | LeaseFlags | KeepsValueFlag;
-        string? error = CommandLayout.ReadKeyWrite(bytes, HeaderBytes, flags, out long keyBytes, out KvCondition condition);
+        string? error = CommandLayout.ReadKeyWrite(
+            bytes,
+            HeaderBytes,
+            flags,
+            out long keyBytes,
+            out KvCondition condition
+        );
         if (error is not null)
         {
             return error;
@@ -150,7 +182,13 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return $"a put claims a key of {keyBytes} bytes and a value of {valueBytes}, but {rest.Length} bytes follow";
         }
 
-        command = new PutCommand(rest[..(int)keyBytes], rest[(int)keyBytes..], condition, (bytes[2] & CommandLayout.WantsPreviousFlag) != 0, lease)
+        command = new PutCommand(
+            rest[..(int)keyBytes],
+            rest[(int)keyBytes..],
+            condition,
+            (bytes[2] & CommandLayout.WantsPreviousFlag) != 0,
+            lease
+        )
         {
             KeepsValue = keepsValue,
         };
@@ -158,21 +196,28 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     }
 
     /// <summary>The key of a put command; empty for any other command.</summary>
-    internal static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> command) => CommandLayout.TryRead(command.Span, out PutCommand put)
-        ? command.Slice(command.Length - put.Value.Length - put.Key.Length, put.Key.Length) : default;
+    internal static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> command) =>
+        CommandLayout.TryRead(command.Span, out PutCommand put)
+            ? command.Slice(command.Length - put.Value.Length - put.Key.Length, put.Key.Length)
+            : default;
 
     /// <inheritdoc/>
-    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) =>
+        (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
 
     bool ICommand<PutCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
         bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None;
-        return permissions.MayWrite(Key) && (!reveals || permissions.MayRead(Key)) && (state is null || Lease.IsAllowed(permissions, state));
+        return permissions.MayWrite(Key)
+            && (!reveals || permissions.MayRead(Key))
+            && (state is null || Lease.IsAllowed(permissions, state));
     }
 
     KvResult ICommand<PutCommand>.Apply(ApplyContext entry) => Execute(entry);
 
-    /// <summary>Executes the put, or refuses it before anything has changed. The caller has checked the permissions.</summary>
+    /// <summary>
+    /// Executes the put, or refuses it before anything has changed. The caller has checked the permissions.
+    /// </summary>
     internal KvResult Execute(ApplyContext entry)
     {
         KvState state = entry.State;
@@ -203,13 +248,22 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.QuotaReached);
         }
 
-        if (!entry.HasCheckedQuota && !state.Leases.Allow(state.Limits, state.Account, Lease.More(state.Leases, state.Account, was)))
+        if (
+            !entry.HasCheckedQuota
+            && !state.Leases.Allow(state.Limits, state.Account, Lease.More(state.Leases, state.Account, was))
+        )
         {
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
         KeyVersion version = state.Put(was, Key, ValueFor(was), Lease.Take(state, was));
-        return new KvResult(KvStatus.Done, state.Revision, version.Version, 0, WantsPrevious ? was.Live?.ToItem() : null);
+        return new KvResult(
+            KvStatus.Done,
+            state.Revision,
+            version.Version,
+            0,
+            WantsPrevious ? was.Live?.ToItem() : null
+        );
     }
 
     private PrefixQuota? CheckQuotas(KvState state, in KeyLookupResult was)

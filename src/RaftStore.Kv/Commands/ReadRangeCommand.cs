@@ -3,10 +3,16 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Reads a range inside a transaction. The read sees the transaction's earlier writes, unless it asks for an older revision.</summary>
-/// <remarks>The result has one part per item. A read reuses the result's <c>Deleted</c> field for the number of keys in the range. The <c>Version</c> field is
-/// reused as a flag: 1 means that the query's limit left out some items. If the read is deferred, the result holds the query in <see cref="KvResult.Deferred"/>
-/// instead of the items and the count. See <see cref="RangeQueryCodec"/> for the encoding.</remarks>
+/// <summary>
+/// Reads a range inside a transaction. The read sees the transaction's earlier writes, unless it asks for an older
+/// revision.
+/// </summary>
+/// <remarks>
+/// The result has one part per item. A read reuses the result's <c>Deleted</c> field for the number of keys in the
+/// range. The <c>Version</c> field is reused as a flag: 1 means that the query's limit left out some items. If the read
+/// is deferred, the result holds the query in <see cref="KvResult.Deferred"/> instead of the items and the count. See
+/// <see cref="RangeQueryCodec"/> for the encoding.
+/// </remarks>
 internal readonly record struct ReadRangeCommand(RangeQuery Query) : ICommand<ReadRangeCommand>
 {
     public static byte Kind => RangeQueryCodec.Kind;
@@ -28,7 +34,8 @@ internal readonly record struct ReadRangeCommand(RangeQuery Query) : ICommand<Re
         return error;
     }
 
-    bool ICommand<ReadRangeCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.MayRead(Query.Range);
+    bool ICommand<ReadRangeCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.MayRead(Query.Range);
 
     KvResult ICommand<ReadRangeCommand>.Apply(ApplyContext entry) => entry.Read(Query);
 }

@@ -4,11 +4,14 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Deletes the key of a lock's holder. A lease that was granted for the lock is revoked, with all its keys. Any other lease stays, because etcd's
-/// clients use one lease for many locks.</summary>
+/// <summary>
+/// Deletes the key of a lock's holder. A lease that was granted for the lock is revoked, with all its keys. Any other
+/// lease stays, because etcd's clients use one lease for many locks.
+/// </summary>
 /// <param name="Name">The lock's name.</param>
 /// <param name="Token">The holder's token.</param>
-/// <remarks>A plain delete would not do, because the request does not name the key, and a retry must be the same command even when the key is gone.
+/// <remarks>A plain delete would not do, because the request does not name the key, and a retry must be the same
+/// command even when the key is gone.
 /// <code>
 ///  0  kind 14, format 1, flags 0, 0
 ///  4  u32  bytes of the name

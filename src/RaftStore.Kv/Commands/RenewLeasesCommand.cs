@@ -4,8 +4,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Renews leases. The result has a part for each lease, in the same order. The leader may then renew these leases in memory
-/// (<see cref="KvLease.IsRenewedInMemory"/>).</summary>
+/// <summary>
+/// Renews leases. The result has a part for each lease, in the same order. The leader may then renew these leases in
+/// memory (<see cref="KvLease.IsRenewedInMemory"/>).
+/// </summary>
 /// <param name="Ids">The leases' ids, from 1 to <see cref="MaxCount"/> of them.</param>
 /// <remarks>
 /// <code>
@@ -53,8 +55,8 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
         return null;
     }
 
-    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
-        => permissions.IsAuthenticated && (state is null || Ids.All(id => state.MayControlLease(id, permissions)));
+    bool ICommand<RenewLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.IsAuthenticated && (state is null || Ids.All(id => state.MayControlLease(id, permissions)));
 
     KvResult ICommand<RenewLeasesCommand>.Apply(ApplyContext entry)
     {

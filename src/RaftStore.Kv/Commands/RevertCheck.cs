@@ -5,7 +5,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Checks a <see cref="RevertCommand"/> before it changes anything: its condition, and the permissions, limits and quotas of its effects.</summary>
+/// <summary>
+/// Checks a <see cref="RevertCommand"/> before it changes anything: its condition, and the permissions, limits and
+/// quotas of its effects.
+/// </summary>
 internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 {
     /// <summary>A reverted key is found and compared twice, and then written.</summary>
@@ -15,7 +18,9 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     private const int BytesPerCost = 128;
 
     private readonly KvState _state = entry.State;
-    private readonly SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> _usage = new(QuotaTable.InnermostFirst);
+    private readonly SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> _usage = new(
+        QuotaTable.InnermostFirst
+    );
     private KvResult? _refusal;
     private long _growthBytes;
     private long _putBytes;
@@ -29,20 +34,35 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     internal long TargetBytes { get; private set; }
 
     /// <summary>The bytes that history may take after the revert.</summary>
-    private long HistoryRoomBytes => Math.Clamp(_state.Limits.EffectiveQuotaBytes - _state.LiveBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
+    private long HistoryRoomBytes =>
+        Math.Clamp(
+            _state.Limits.EffectiveQuotaBytes - _state.LiveBytes - _growthBytes,
+            0,
+            _state.Limits.MaxHistoryBytes
+        );
 
-    /// <summary>True if a revert writes a key, given its version at the target revision and its newest version.</summary>
-    internal static bool IsReverted(KeyVersion? target, KeyVersion current) => !DiffScan.HasLease(target, current) && DiffScan.Differs(target, current);
+    /// <summary>
+    /// True if a revert writes a key, given its version at the target revision and its newest version.
+    /// </summary>
+    internal static bool IsReverted(KeyVersion? target, KeyVersion current) =>
+        !DiffScan.HasLease(target, current) && DiffScan.Differs(target, current);
 
-    /// <summary>What a revert pays for a key that was written after the target revision; see <see cref="CostMeter"/>.</summary>
-    internal static int CostOf(KeyVersion? target, KeyVersion current) => CostOf(target?.StoredBytes ?? current.Key.Length);
+    /// <summary>
+    /// What a revert pays for a key that was written after the target revision; see <see cref="CostMeter"/>.
+    /// </summary>
+    internal static int CostOf(KeyVersion? target, KeyVersion current) =>
+        CostOf(target?.StoredBytes ?? current.Key.Length);
 
     /// <inheritdoc cref="CostOf(KeyVersion?, KeyVersion)"/>
     internal static int CostOf(int bytes) => KeyCost + (bytes / BytesPerCost);
 
-    /// <summary>How much a revert may restore. No history is dropped before its entry ends, so the values need memory beside their old versions.</summary>
+    /// <summary>
+    /// How much a revert may restore. No history is dropped before its entry ends, so the values need memory beside
+    /// their old versions.
+    /// </summary>
     /// <param name="unusedBytes">The part of the quota that neither keys nor history use.</param>
-    internal static long MaxPutBytes(KvLimits limits, long unusedBytes) => Math.Max(0, unusedBytes) + TransactionCost.PutBytesLimit(limits);
+    internal static long MaxPutBytes(KvLimits limits, long unusedBytes) =>
+        Math.Max(0, unusedBytes) + TransactionCost.PutBytesLimit(limits);
 
     /// <summary>True if a key fails the condition of a revert.</summary>
     internal static bool HasChanged(VersionStore store, long since, KeyVersion? target, KeyVersion current) =>
@@ -84,7 +104,12 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
             {
                 _refusal = entry.Unchanged(KvStatus.Forbidden);
             }
-            else if (target is { } old && (old.Key.Length > _state.Limits.MaxKeyBytes || old.AsSpan().ValueLength > _state.Limits.MaxValueBytes))
+            else if (
+                target is { } old
+                && (
+                    old.Key.Length > _state.Limits.MaxKeyBytes || old.AsSpan().ValueLength > _state.Limits.MaxValueBytes
+                )
+            )
             {
                 _refusal = entry.Unchanged(KvStatus.TooLarge);
             }
@@ -95,8 +120,10 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         return _refusal is null;
     }
 
-    /// <summary>Refuses a revert that would push a revision out of the history, but takes it back only in part. Nobody could take back the rest. Call this
-    /// after the last key. It runs lazily, one step per yield.</summary>
+    /// <summary>
+    /// Refuses a revert that would push a revision out of the history, but takes it back only in part. Nobody could
+    /// take back the rest. Call this after the last key. It runs lazily, one step per yield.
+    /// </summary>
     /// <param name="range">The revert's keys.</param>
     /// <param name="to">The revert's target revision.</param>
     internal IEnumerable CheckLostHistory(KeyRange range, long to)
@@ -155,7 +182,8 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 
         bool fits = _putBytes <= MaxPutBytes(_state.Limits, _state.Limits.EffectiveQuotaBytes - _state.UsedBytes);
 
-        // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see it.
+        // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see
+        // it.
         fits &= _historyBytes <= HistoryRoomBytes;
         if (Puts > 0 && !_state.HasCapacityFor(_growthBytes))
         {
@@ -165,12 +193,17 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         return fits ? null : entry.Unchanged(KvStatus.RangeTooLarge);
     }
 
-    /// <summary>True if a change is that of a key with a lease, which the revert leaves alone both at the preview and now. Otherwise a prefix with
-    /// registrations would never stand still.</summary>
+    /// <summary>
+    /// True if a change is that of a key with a lease, which the revert leaves alone both at the preview and now.
+    /// Otherwise a prefix with registrations would never stand still.
+    /// </summary>
     private static bool IsAlwaysLeased(VersionStore store, long since, KeyVersion? target, KeyVersion current)
     {
-        KeyVersion? previewed = store.Find(current.Key, ChangeId.EndOf(since)) is { IsTombstone: false } live ? live : null;
-        return (current.IsTombstone ? store[current.DeletedAddress] : current).Stamp.Lease != 0 && previewed is not { Stamp.Lease: 0 }
+        KeyVersion? previewed = store.Find(current.Key, ChangeId.EndOf(since)) is { IsTombstone: false } live
+            ? live
+            : null;
+        return (current.IsTombstone ? store[current.DeletedAddress] : current).Stamp.Lease != 0
+            && previewed is not { Stamp.Lease: 0 }
             && (target is not { Stamp.Lease: 0 } || (previewed is not null && !current.IsTombstone));
     }
 
@@ -179,7 +212,9 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         QuotaUsageDelta growth = QuotaUsageDelta.Of(bytesBefore, bytesAfter);
         _growthBytes += growth.Bytes + (growth.Keys * KvLimits.VersionOverheadBytes);
         _putBytes += bytesAfter > 0 ? bytesAfter + KvLimits.VersionOverheadBytes : 0;
-        _historyBytes += (bytesBefore > 0 ? bytesBefore + KvLimits.VersionOverheadBytes : 0) + (bytesAfter > 0 ? 0 : KvLimits.TombstoneBytes);
+        _historyBytes +=
+            (bytesBefore > 0 ? bytesBefore + KvLimits.VersionOverheadBytes : 0)
+            + (bytesAfter > 0 ? 0 : KvLimits.TombstoneBytes);
         (Puts, Deletes) = bytesAfter > 0 ? (Puts + 1, Deletes) : (Puts, Deletes + 1);
         for (QuotaTable.QuotaUsageMeter? meter = _state.Quotas.Innermost(key); meter is not null; meter = meter.Outer)
         {

@@ -18,13 +18,17 @@ public enum RevertScope
     Revision,
 }
 
-/// <summary>Gives the keys of a prefix the values that they had at an earlier revision, in one new revision. A key is left alone if it has a lease, or had one
-/// at that revision. The values come from the history, so the entry is small however many keys it restores.</summary>
+/// <summary>
+/// Gives the keys of a prefix the values that they had at an earlier revision, in one new revision. A key is left alone
+/// if it has a lease, or had one at that revision. The values come from the history, so the entry is small however many
+/// keys it restores.
+/// </summary>
 /// <param name="Prefix">Empty for all keys.</param>
 /// <param name="To">The revision to return to; at least 0.</param>
-/// <param name="UnchangedSince">The command fails if a key in its scope has changed after this revision, apart from keys with a lease. At least
-/// <paramref name="To"/>; <see cref="long.MaxValue"/> for no condition.</param>
-/// <remarks>The result counts the puts in <see cref="KvResult.Version"/>, and the deletes in <see cref="KvResult.Deleted"/>.
+/// <param name="UnchangedSince">The command fails if a key in its scope has changed after this revision, apart from
+/// keys with a lease. At least <paramref name="To"/>; <see cref="long.MaxValue"/> for no condition.</param>
+/// <remarks>The result counts the puts in <see cref="KvResult.Version"/>, and the deletes in
+/// <see cref="KvResult.Deleted"/>.
 /// <code>
 ///  0  kind 24, format 1, flags 0, 0
 ///  4  u32  bytes of the prefix
@@ -34,8 +38,12 @@ public enum RevertScope
 /// 32  the prefix
 /// </code>
 /// </remarks>
-public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To, long UnchangedSince = long.MaxValue, RevertScope Scope = RevertScope.Prefix)
-    : ICommand<RevertCommand>, IKvCommand
+public readonly record struct RevertCommand(
+    ReadOnlyMemory<byte> Prefix,
+    long To,
+    long UnchangedSince = long.MaxValue,
+    RevertScope Scope = RevertScope.Prefix
+) : ICommand<RevertCommand>, IKvCommand
 {
     /// <summary>Copying and hashing this many bytes takes about as long as writing a small version.</summary>
     private const int BytesPerStep = 16 << 10;
@@ -50,11 +58,15 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
 
     internal bool IsWholeRevision => Scope == RevertScope.Revision && Prefix.IsEmpty;
 
-    private bool IsValid => HasValidKeys && To >= 0 && UnchangedSince >= To && (Scope != RevertScope.Revision || UnchangedSince - To == 1);
+    private bool IsValid =>
+        HasValidKeys && To >= 0 && UnchangedSince >= To && (Scope != RevertScope.Revision || UnchangedSince - To == 1);
 
-    /// <summary>A command that takes back one revision's changes of a prefix, unless one of those keys has changed since.</summary>
+    /// <summary>
+    /// A command that takes back one revision's changes of a prefix, unless one of those keys has changed since.
+    /// </summary>
     /// <param name="revision">At least 1.</param>
-    public static RevertCommand Undo(ReadOnlyMemory<byte> prefix, long revision) => new(prefix, revision - 1, revision, RevertScope.Revision);
+    public static RevertCommand Undo(ReadOnlyMemory<byte> prefix, long revision) =>
+        new(prefix, revision - 1, revision, RevertScope.Revision);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
@@ -74,12 +86,20 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
     public static string? Read(ReadOnlySpan<byte> bytes, out RevertCommand command)
     {
         command = default;
-        if (CommandLayout.ReadKeyed(bytes, 3) is not { } prefix || CommandLayout.NumberAt(bytes, 2) is < 0 or > (long)RevertScope.Revision)
+        if (
+            CommandLayout.ReadKeyed(bytes, 3) is not { } prefix
+            || CommandLayout.NumberAt(bytes, 2) is < 0 or > (long)RevertScope.Revision
+        )
         {
             return $"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not revert a prefix";
         }
 
-        command = new RevertCommand(prefix, CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1), (RevertScope)CommandLayout.NumberAt(bytes, 2));
+        command = new RevertCommand(
+            prefix,
+            CommandLayout.NumberAt(bytes, 0),
+            CommandLayout.NumberAt(bytes, 1),
+            (RevertScope)CommandLayout.NumberAt(bytes, 2)
+        );
         return command.IsValid ? null : "a revert's prefix is too long, or its revision is out of range";
     }
 
@@ -100,18 +120,27 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
         return scan;
     }
 
-    /// <remarks>The outcome reveals changes anywhere in the prefix, so the caller must be able to read all of it. Otherwise it could guess a key letter by
-    /// letter. The undo of a whole revision names no prefix. <see cref="RevertCheck"/> checks the permissions for each key.</remarks>
+    /// <remarks>
+    /// The outcome reveals changes anywhere in the prefix, so the caller must be able to read all of it. Otherwise it
+    /// could guess a key letter by letter. The undo of a whole revision names no prefix. <see cref="RevertCheck"/>
+    /// checks the permissions for each key.
+    /// </remarks>
     bool ICommand<RevertCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
         bool mayWriteSome = permissions.Writable.Within(Range).Any();
-        return IsWholeRevision ? mayWriteSome : permissions.MayRead(Range) && (permissions.MayWrite(Range) || mayWriteSome);
+        return IsWholeRevision
+            ? mayWriteSome
+            : permissions.MayRead(Range) && (permissions.MayWrite(Range) || mayWriteSome);
     }
 
     KvResult ICommand<RevertCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        if (To < state.CompactedRevision || To > state.Revision || (UnchangedSince > state.Revision && UnchangedSince != long.MaxValue))
+        if (
+            To < state.CompactedRevision
+            || To > state.Revision
+            || (UnchangedSince > state.Revision && UnchangedSince != long.MaxValue)
+        )
         {
             return entry.Unchanged(To < state.CompactedRevision ? KvStatus.AlreadyCompacted : KvStatus.FutureRevision);
         }
@@ -131,7 +160,8 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
         bool isAffordable = check.Charge(cost);
         while (isAffordable && !scan.IsOver && scan.VisitBatch(add, RangeScan.KeysPerStep / 4))
         {
-            // Old values are compared twice and copied. Their steps make a snapshot due, which the short entry would not.
+            // Old values are compared twice and copied. Their steps make a snapshot due, which the short entry would
+            // not.
             long steps = 1 + (check.TargetBytes >> 10) - countedKiB;
             for (countedKiB = check.TargetBytes >> 10; steps > 0; steps--)
             {
@@ -166,7 +196,11 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
             return true;
         };
 
-        for (scan = Scan(state.Versions, revision, out _); !scan.IsOver && check.Puts + check.Deletes > 0; changes.Clear())
+        for (
+            scan = Scan(state.Versions, revision, out _);
+            !scan.IsOver && check.Puts + check.Deletes > 0;
+            changes.Clear()
+        )
         {
             scan.VisitBatch(collect, RangeScan.KeysPerStep / 4);
             yield return null;

@@ -4,11 +4,15 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Gives the time of day at this entry's cluster time. Later revisions take their times from it. The leader proposes the command before its first
-/// write, and whenever its clock steps.</summary>
+/// <summary>
+/// Gives the time of day at this entry's cluster time. Later revisions take their times from it. The leader proposes
+/// the command before its first write, and whenever its clock steps.
+/// </summary>
 /// <param name="TimeMs">Milliseconds since 1970, from 1 to <see cref="Attribution.MaxTimeMs"/>.</param>
-/// <param name="IdleMs">In the first command of a term: for how many milliseconds the leader saw no new entry before its election. Cluster time stood still
-/// for at least this long. Null for a step of the clock within a term.</param>
+/// <param name="IdleMs">
+/// In the first command of a term: for how many milliseconds the leader saw no new entry before its election. Cluster
+/// time stood still for at least this long. Null for a step of the clock within a term.
+/// </param>
 /// <remarks>
 /// <code>
 ///  0  kind 23, format 1, flags 0, 0
@@ -40,9 +44,14 @@ public readonly record struct SetClockCommand(long TimeMs, long? IdleMs = null) 
             return error;
         }
 
-        command = new SetClockCommand(CommandLayout.NumberAt(bytes, 1), CommandLayout.NumberAt(bytes, 0) is not -1 and long idleMs ? idleMs : null);
-        return command is { IdleMs: null or (>= 0 and <= Attribution.MaxTimeMs), TimeMs: > 0 and <= Attribution.MaxTimeMs }
-            ? null : "a clock has an impossible time";
+        command = new SetClockCommand(
+            CommandLayout.NumberAt(bytes, 1),
+            CommandLayout.NumberAt(bytes, 0) is not -1 and long idleMs ? idleMs : null
+        );
+        return
+            command is { IdleMs: null or (>= 0 and <= Attribution.MaxTimeMs), TimeMs: > 0 and <= Attribution.MaxTimeMs }
+            ? null
+            : "a clock has an impossible time";
     }
 
     bool ICommand<SetClockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;

@@ -5,12 +5,17 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Sets or removes the quota of a prefix. The command creates no revision and deletes no key, even if the prefix already uses more than the quota
-/// allows.</summary>
+/// <summary>
+/// Sets or removes the quota of a prefix. The command creates no revision and deletes no key, even if the prefix
+/// already uses more than the quota allows.
+/// </summary>
 /// <param name="Prefix">At most <see cref="PrefixQuota.MaxPrefixBytes"/>.</param>
 /// <param name="MaxBytes">From 0 to <see cref="KvLimits.None"/>.</param>
-/// <param name="MaxKeys">From 0 to <see cref="KvLimits.None"/>. If both limits are <c>None</c>, the quota is removed.</param>
-/// <remarks><see cref="KvResult.Quota"/> is the new quota, or the one that was removed; null if there was none to remove.
+/// <param name="MaxKeys">
+/// From 0 to <see cref="KvLimits.None"/>. If both limits are <c>None</c>, the quota is removed.
+/// </param>
+/// <remarks><see cref="KvResult.Quota"/> is the new quota, or the one that was removed; null if there was none to
+/// remove.
 /// <code>
 ///  0  kind 22, format 1, flags 0, 0
 ///  4  u32  bytes of the prefix
@@ -19,8 +24,11 @@ namespace RaftStore.Kv.Commands;
 /// 24  the prefix
 /// </code>
 /// </remarks>
-public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long MaxBytes = KvLimits.None, long MaxKeys = KvLimits.None)
-    : ICommand<SetQuotaCommand>, IKvCommand
+public readonly record struct SetQuotaCommand(
+    ReadOnlyMemory<byte> Prefix,
+    long MaxBytes = KvLimits.None,
+    long MaxKeys = KvLimits.None
+) : ICommand<SetQuotaCommand>, IKvCommand
 {
     /// <inheritdoc/>
     public static byte Kind => 22;
@@ -41,8 +49,10 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         return CommandLayout.EncodeKeyed(Kind, Prefix.Span, MaxBytes, MaxKeys);
     }
 
-    /// <summary>Sets or removes the quota lazily, one step per yield. A new quota's initial usage is computed by scanning the prefix, a few keys per
-    /// step.</summary>
+    /// <summary>
+    /// Sets or removes the quota lazily, one step per yield. A new quota's initial usage is computed by scanning the
+    /// prefix, a few keys per step.
+    /// </summary>
     internal IEnumerable Execute(KvState state)
     {
         PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
@@ -62,11 +72,21 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
             yield return null;
         }
 
-        state.Quotas.Set((existing ?? Limits) with { MaxBytes = MaxBytes, MaxKeys = MaxKeys, UsedBytes = bytes, UsedKeys = keys });
+        state.Quotas.Set(
+            (existing ?? Limits) with
+            {
+                MaxBytes = MaxBytes,
+                MaxKeys = MaxKeys,
+                UsedBytes = bytes,
+                UsedKeys = keys,
+            }
+        );
     }
 
-    /// <remarks>Returns false, so that an administrator can set quotas while the store is full. This command can add only a little data, because the number of
-    /// quotas is limited.</remarks>
+    /// <remarks>
+    /// Returns false, so that an administrator can set quotas while the store is full. This command can add only a
+    /// little data, because the number of quotas is limited.
+    /// </remarks>
     public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     /// <inheritdoc/>
@@ -85,7 +105,8 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         return command.Limits.IsValid ? null : "a quota's prefix is too long, or its limit is out of range";
     }
 
-    bool ICommand<SetQuotaCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
+    bool ICommand<SetQuotaCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.Admin.HasFlag(AdminPermissions.Settings);
 
     KvResult ICommand<SetQuotaCommand>.Apply(ApplyContext entry)
     {

@@ -3,8 +3,10 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes one or more of the cluster's settings atomically. The change creates no revision and takes effect with the next entry. If history exceeds
-/// the new limits, the excess is dropped gradually, as usual.</summary>
+/// <summary>
+/// Changes one or more of the cluster's settings atomically. The change creates no revision and takes effect with the
+/// next entry. If history exceeds the new limits, the excess is dropped gradually, as usual.
+/// </summary>
 /// <remarks>
 /// <code>
 ///  0  kind 5, format 1, flags 0, condition 0
@@ -25,11 +27,11 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     private readonly ReadOnlySpan<byte> _encoded;
 
     /// <summary>Creates a command from these changes, which may be in any order.</summary>
-    /// <exception cref="ArgumentException">There is no change, a setting occurs twice, or a value is out of range.</exception>
+    /// <exception cref="ArgumentException">
+    /// There is no change, a setting occurs twice, or a value is out of range.
+    /// </exception>
     public SettingsCommand(IReadOnlyCollection<KvSettingChange> changes)
-        : this(Encode(changes).AsSpan())
-    {
-    }
+        : this(Encode(changes).AsSpan()) { }
 
     private SettingsCommand(ReadOnlySpan<byte> encoded) => _encoded = encoded;
 
@@ -50,7 +52,9 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     /// <summary>Encodes the command.</summary>
     /// <param name="changes">In any order.</param>
-    /// <exception cref="ArgumentException">There is no change, a setting occurs twice, or a value is out of range.</exception>
+    /// <exception cref="ArgumentException">
+    /// There is no change, a setting occurs twice, or a value is out of range.
+    /// </exception>
     public static byte[] Encode(IReadOnlyCollection<KvSettingChange> changes)
     {
         byte[] command = new byte[HeaderBytes + (ChangeBytes * changes.Count)];
@@ -71,8 +75,11 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     /// <inheritdoc/>
     public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    /// <remarks>Changing a leader-maintained setting needs no permission, because no client API can write such a setting.</remarks>
-    bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
+    /// <remarks>
+    /// Changing a leader-maintained setting needs no permission, because no client API can write such a setting.
+    /// </remarks>
+    bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 
     KvResult ICommand<SettingsCommand>.Apply(ApplyContext entry)

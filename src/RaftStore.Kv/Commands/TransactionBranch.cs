@@ -4,7 +4,9 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The executed branch of a transaction. All comparisons, including nested ones, see the state before the transaction.</summary>
+/// <summary>
+/// The executed branch of a transaction. All comparisons, including nested ones, see the state before the transaction.
+/// </summary>
 internal sealed class TransactionBranch(TransactionPlan plan)
 {
     private const int MinPrefetched = 8;
@@ -21,18 +23,29 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// <summary>The commands to execute. Each nested transaction is paired with its chosen branch.</summary>
     internal (ReadOnlyMemory<byte> Command, TransactionBranch? Nested)[] Operations { get; private set; } = [];
 
-    /// <summary>The index leaf of each put's key, by operation number. <see cref="Prefetch"/> sets this property, but leaves it null if the branch has few
-    /// operations.</summary>
+    /// <summary>
+    /// The index leaf of each put's key, by operation number. <see cref="Prefetch"/> sets this property, but leaves it
+    /// null if the branch has few operations.
+    /// </summary>
     internal IndexNode[]? LikelyLeaves { get; private set; }
 
     /// <summary>Looks up the keys of all puts in one batch. Apply thread only.</summary>
-    internal void Prefetch(VersionStore store) => LikelyLeaves = Operations.Length < MinPrefetched ? null
-        : store.Index.FindLeaves(Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command)));
+    internal void Prefetch(VersionStore store) =>
+        LikelyLeaves =
+            Operations.Length < MinPrefetched
+                ? null
+                : store.Index.FindLeaves(
+                    Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command))
+                );
 
-    /// <summary>Evaluates the comparisons lazily, as the caller enumerates. A range comparison yields after each batch of keys. If the meter
-    /// is exceeded, the choice is incomplete.</summary>
-    /// <param name="maxSeenBytes">How many more bytes this branch and its nested branches may copy into <see cref="Seen"/>. If this byte count becomes
-    /// negative, copying stops and the transaction must be refused.</param>
+    /// <summary>
+    /// Evaluates the comparisons lazily, as the caller enumerates. A range comparison yields after each batch of keys.
+    /// If the meter is exceeded, the choice is incomplete.
+    /// </summary>
+    /// <param name="maxSeenBytes">
+    /// How many more bytes this branch and its nested branches may copy into <see cref="Seen"/>. If this byte count
+    /// becomes negative, copying stops and the transaction must be refused.
+    /// </param>
     internal IEnumerable Choose(VersionStore store, ChangeId asOf, CostMeter meter, StrongBox<long> maxSeenBytes)
     {
         for (int i = 0; i < plan.Compares.Length && FailedCompare < 0 && !meter.IsExceeded; i++)
@@ -49,8 +62,9 @@ internal sealed class TransactionBranch(TransactionPlan plan)
             }
         }
 
-        Operations = Array.ConvertAll(FailedCompare < 0 ? plan.Success : plan.Failure,
-            operation => (operation.Command, operation.Nested is { } nested ? new TransactionBranch(nested) : null));
+        Operations = Array.ConvertAll(FailedCompare < 0 ? plan.Success : plan.Failure, operation =>
+            (operation.Command, operation.Nested is { } nested ? new TransactionBranch(nested) : null)
+        );
         foreach ((_, TransactionBranch? nested) in Array.FindAll(Operations, operation => operation.Nested is not null))
         {
             foreach (object? pause in nested!.Choose(store, asOf, meter, maxSeenBytes))
@@ -61,20 +75,38 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     }
 
     /// <summary>The commands of this branch and of its nested branches, in the order of their execution.</summary>
-    internal IEnumerable<ReadOnlyMemory<byte>> Commands() => Operations.SelectMany(operation => operation.Nested?.Commands() ?? [operation.Command]);
+    internal IEnumerable<ReadOnlyMemory<byte>> Commands() =>
+        Operations.SelectMany(operation => operation.Nested?.Commands() ?? [operation.Command]);
 
     /// <summary>Builds the transaction's result from the results of its operations.</summary>
-    internal KvResult Result(long revision, IReadOnlyList<KvResult> parts)
-        => new(FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed, revision, 0, Math.Max(0, FailedCompare), Seen) { Parts = parts };
+    internal KvResult Result(long revision, IReadOnlyList<KvResult> parts) =>
+        new(
+            FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed,
+            revision,
+            0,
+            Math.Max(0, FailedCompare),
+            Seen
+        )
+        {
+            Parts = parts,
+        };
 
     private void CompareKey(int index, VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)
     {
         using StoreLock.LockScope scope = store.EnterRead(asOf);
-        KvItemSpan item = store.Find(plan.Compares[index].Key.Span, asOf) is { IsTombstone: false } version ? version.AsSpan() : default;
+        KvItemSpan item = store.Find(plan.Compares[index].Key.Span, asOf) is { IsTombstone: false } version
+            ? version.AsSpan()
+            : default;
         Compare(index, item, maxSeenBytes);
     }
 
-    private IEnumerable CompareRange(int index, VersionStore store, ChangeId asOf, CostMeter meter, StrongBox<long> maxSeenBytes)
+    private IEnumerable CompareRange(
+        int index,
+        VersionStore store,
+        ChangeId asOf,
+        CostMeter meter,
+        StrongBox<long> maxSeenBytes
+    )
     {
         // An empty range counts as a missing key.
         Compare(index, item: default, maxSeenBytes);

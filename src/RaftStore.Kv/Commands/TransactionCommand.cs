@@ -5,7 +5,10 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Validates and executes a <see cref="KvTransaction"/>. It is inspected several times on its way, but decoded only to be applied.</summary>
+/// <summary>
+/// Validates and executes a <see cref="KvTransaction"/>. It is inspected several times on its way, but decoded only to
+/// be applied.
+/// </summary>
 internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : ICommand<TransactionCommand>
 {
     private const int RangesPerStep = 16;
@@ -14,7 +17,8 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
 
     public static byte Kind => KvTransaction.Kind;
 
-    public static bool MayGrow(ReadOnlySpan<byte> bytes) => Check(bytes, KvTransaction.MaxOperations) is not null || HasGrowingOperation(bytes);
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) =>
+        Check(bytes, KvTransaction.MaxOperations) is not null || HasGrowingOperation(bytes);
 
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
@@ -25,7 +29,8 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     }
 
     // The leases are checked later, in steps.
-    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => IsAllowed(_encoded, permissions);
+    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        IsAllowed(_encoded, permissions);
 
     KvResult ICommand<TransactionCommand>.Apply(ApplyContext entry)
     {
@@ -38,7 +43,12 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     /// <returns>The error, or null.</returns>
     private static string? Check(ReadOnlySpan<byte> command, long maxCount)
     {
-        if (command.Length < KvTransaction.HeaderBytes || command[1] != CommandLayout.Format || command[2] != 0 || command[3] != 0)
+        if (
+            command.Length < KvTransaction.HeaderBytes
+            || command[1] != CommandLayout.Format
+            || command[2] != 0
+            || command[3] != 0
+        )
         {
             return "a transaction is cut off, or has unknown flags";
         }
@@ -120,7 +130,8 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
         for (int i = 0; i < reader.OperationCount && isAllowed; i++)
         {
             ReadOnlySpan<byte> operation = command[reader.ReadOperation()];
-            isAllowed = operation[0] == Kind ? IsAllowed(operation, permissions) : KvCommand.IsAllowed(operation, permissions);
+            isAllowed =
+                operation[0] == Kind ? IsAllowed(operation, permissions) : KvCommand.IsAllowed(operation, permissions);
         }
 
         return isAllowed;
@@ -129,7 +140,11 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
     private static IEnumerator CheckAndExecute(TransactionPlan plan, ApplyContext entry)
     {
         KvState state = entry.State;
-        foreach (long lease in entry.Permissions.IsUnrestricted ? [] : plan.Leases.Distinct().TakeWhile(_ => !entry.Meter.IsExceeded))
+        foreach (
+            long lease in entry.Permissions.IsUnrestricted
+                ? []
+                : plan.Leases.Distinct().TakeWhile(_ => !entry.Meter.IsExceeded)
+        )
         {
             if (!state.MayControlLease(lease, entry.Permissions))
             {
@@ -157,7 +172,10 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
         KvStatus status = cost.Status;
         if (status != KvStatus.Done)
         {
-            entry.Result = status == KvStatus.TooCostly ? entry.Meter.Refusal(state.Revision) : cost.QuotaRefusal ?? entry.Unchanged(status);
+            entry.Result =
+                status == KvStatus.TooCostly
+                    ? entry.Meter.Refusal(state.Revision)
+                    : cost.QuotaRefusal ?? entry.Unchanged(status);
             yield break;
         }
 

@@ -5,21 +5,36 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Chooses a transaction's branch, and computes how much the branch would write, delete and return. Everything is checked against the limits before
-/// anything changes.</summary>
+/// <summary>
+/// Chooses a transaction's branch, and computes how much the branch would write, delete and return. Everything is
+/// checked against the limits before anything changes.
+/// </summary>
 /// <param name="store">The keys.</param>
 /// <param name="asOf">The state before the transaction.</param>
 /// <param name="limits">The active limits.</param>
 /// <param name="readable">The revisions that can be read.</param>
 /// <param name="meter">The request's meter.</param>
-/// <param name="state">The state that the transaction changes; null for a read-only transaction that bypasses the log.</param>
-internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionBounds readable, CostMeter meter, KvState? state = null)
+/// <param name="state">
+/// The state that the transaction changes; null for a read-only transaction that bypasses the log.
+/// </param>
+internal sealed class TransactionCost(
+    VersionStore store,
+    ChangeId asOf,
+    KvLimits limits,
+    RevisionBounds readable,
+    CostMeter meter,
+    KvState? state = null
+)
 {
-    /// <summary>One log entry may write this many bytes, or 1/16 of the quota if that is more. An entry's writes must be limited, because overwritten versions
-    /// stay in memory until the entry is fully applied.</summary>
+    /// <summary>
+    /// One log entry may write this many bytes, or 1/16 of the quota if that is more. An entry's writes must be
+    /// limited, because overwritten versions stay in memory until the entry is fully applied.
+    /// </summary>
     private const long MaxPutBytes = 32 << 20;
 
-    /// <summary>The maximum number of bytes that a deferred read adds to a result, not counting the encoded query.</summary>
+    /// <summary>
+    /// The maximum number of bytes that a deferred read adds to a result, not counting the encoded query.
+    /// </summary>
     private const int DeferredBytes = 64;
 
     private long _resultBytes;
@@ -30,20 +45,33 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private bool _needsOldVersions;
     private bool _hasRanges;
 
-    /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
+    /// <summary>
+    /// After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.
+    /// </summary>
     internal KvStatus Status { get; private set; }
 
-    /// <summary>After <see cref="Check"/>: the result if a prefix quota refuses the transaction; otherwise null.</summary>
+    /// <summary>
+    /// After <see cref="Check"/>: the result if a prefix quota refuses the transaction; otherwise null.
+    /// </summary>
     internal KvResult? QuotaRefusal { get; private set; }
 
-    /// <summary>The budget for the items that range operations return inline in the result. Valid only after <see cref="Check"/>.</summary>
-    internal ResultSizeBudget Inline
-        => ResultSizeBudget.Default with { Bytes = Math.Min(ResultSizeBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
+    /// <summary>
+    /// The budget for the items that range operations return inline in the result. Valid only after
+    /// <see cref="Check"/>.
+    /// </summary>
+    internal ResultSizeBudget Inline =>
+        ResultSizeBudget.Default with
+        {
+            Bytes = Math.Min(ResultSizeBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes),
+        };
 
     /// <inheritdoc cref="MaxPutBytes"/>
     internal static long PutBytesLimit(KvLimits limits) => Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16);
 
-    /// <summary>Chooses the branch and checks it against the limits. The work is done lazily, so the caller can pause at each yield.</summary>
+    /// <summary>
+    /// Chooses the branch and checks it against the limits. The work is done lazily, so the caller can pause at each
+    /// yield.
+    /// </summary>
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
@@ -61,7 +89,11 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             }
         }
 
-        if (Status == KvStatus.Done && _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder.Instance)))
+        if (
+            Status == KvStatus.Done
+            && _needsOldVersions
+            && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder.Instance))
+        )
         {
             Status = KvStatus.KeyNotFound;
         }
@@ -90,7 +122,10 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
 
-    /// <summary>A change cannot be undone, so a write pays for its reads and deletes first. The index counts their keys without visiting them.</summary>
+    /// <summary>
+    /// A change cannot be undone, so a write pays for its reads and deletes first. The index counts their keys without
+    /// visiting them.
+    /// </summary>
     private IEnumerable ChargeRanges(TransactionBranch chosen)
     {
         List<KeyRange> deleted = [];
@@ -107,7 +142,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             }
             else if (CommandLayout.TryRead(command.Span, out ReadRangeCommand read) && !read.Query.Range.IsOneKey)
             {
-                // The transaction's earlier puts may lie in the range. So may the changes that a read of the past must undo.
+                // The transaction's earlier puts may lie in the range. So may the changes that a read of the past must
+                // undo.
                 meter.Charge(read.Query.KeysToRead(store.CountLive(read.Query.Range) + puts));
                 if (read.Query.Revision != 0)
                 {
@@ -125,23 +161,38 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         }
     }
 
-    /// <summary>True if a put depends on the key's previous version. A put that keeps the key's value or lease must read them from the key's previous version.
-    /// A put that specifies an existing single-key lease also depends on the previous version, because changing the key ends that lease.</summary>
-    private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == LeaseBindingKind.Kept
-        || (put.Lease.Kind == LeaseBindingKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
+    /// <summary>
+    /// True if a put depends on the key's previous version. A put that keeps the key's value or lease must read them
+    /// from the key's previous version. A put that specifies an existing single-key lease also depends on the previous
+    /// version, because changing the key ends that lease.
+    /// </summary>
+    private bool NeedsOldVersion(in PutCommand put) =>
+        put.KeepsValue
+        || put.Lease.Kind == LeaseBindingKind.Kept
+        || (
+            put.Lease.Kind == LeaseBindingKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true }
+        );
 
-    /// <summary>True if a put depends on its key's previous version, and an earlier operation in the transaction changes the same key. The up-front checks see
-    /// only the state before the transaction, so they cannot validate a put that depends on an earlier operation.</summary>
-    /// <param name="needed">The keys whose current value or lease a later put depends on. This method adds the keys that this branch's puts depend on.</param>
+    /// <summary>
+    /// True if a put depends on its key's previous version, and an earlier operation in the transaction changes the
+    /// same key. The up-front checks see only the state before the transaction, so they cannot validate a put that
+    /// depends on an earlier operation.
+    /// </summary>
+    /// <param name="needed">
+    /// The keys whose current value or lease a later put depends on. This method adds the keys that this branch's puts
+    /// depend on.
+    /// </param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
         {
             bool isPut = CommandLayout.TryRead(command.Span, out PutCommand put);
-            if (nested is not null ? ChangesNeededKey(nested, needed)
+            if (
+                nested is not null ? ChangesNeededKey(nested, needed)
                 : isPut ? needed.Contains(put.Key.ToArray())
                 : CommandLayout.TryRead(command.Span, out DeleteCommand delete) ? needed.Contains(delete.Key.ToArray())
-                : CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range))
+                : CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range)
+            )
             {
                 return true;
             }
@@ -154,7 +205,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
         return false;
 
-        bool Overlaps(KeyRange range) => needed.Max is { } last && range.Start.Span.SequenceCompareTo(last) <= 0
+        bool Overlaps(KeyRange range) =>
+            needed.Max is { } last
+            && range.Start.Span.SequenceCompareTo(last) <= 0
             && range.Contains(needed.GetViewBetween(range.Start.ToArray(), last).Min);
     }
 
@@ -225,7 +278,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _growthBytes += put.GrowthBytes(was);
         _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;
         _moreLeases += put.Lease.More(changed.Leases, changed.Account, was);
-        return put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes ? KvStatus.TooLarge : put.Check(changed, was);
+        return put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes
+            ? KvStatus.TooLarge
+            : put.Check(changed, was);
     }
 
     private KvStatus CheckRead(in RangeQuery query)

@@ -9,8 +9,16 @@ internal readonly record struct PlannedOperation(ReadOnlyMemory<byte> Command, T
 internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] Success, PlannedOperation[] Failure)
 {
     /// <summary>The existing leases that the puts of all branches name.</summary>
-    internal IEnumerable<long> Leases => Operations.SelectMany(operation => operation.Nested?.Leases
-        ?? (CommandLayout.TryRead(operation.Command.Span, out PutCommand put) && put.Lease.Kind == LeaseBindingKind.Existing ? [put.Lease.Number] : []));
+    internal IEnumerable<long> Leases =>
+        Operations.SelectMany(operation =>
+            operation.Nested?.Leases
+            ?? (
+                CommandLayout.TryRead(operation.Command.Span, out PutCommand put)
+                && put.Lease.Kind == LeaseBindingKind.Existing
+                    ? [put.Lease.Number]
+                    : []
+            )
+        );
 
     /// <summary>The number of comparisons and operations in all branches.</summary>
     internal int Total => Compares.Length + Operations.Sum(operation => 1 + (operation.Nested?.Total ?? 0));
@@ -18,10 +26,14 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     private IEnumerable<PlannedOperation> Operations => Success.Concat(Failure);
 
     /// <inheritdoc cref="KvTransaction.Check"/>
-    internal string? CheckPlain() => Total > HardLimits.MaxPlainOperations
-        ? $"a transaction may have {HardLimits.MaxPlainOperations} comparisons and operations in all" : ChangedKeys.Check(this);
+    internal string? CheckPlain() =>
+        Total > HardLimits.MaxPlainOperations
+            ? $"a transaction may have {HardLimits.MaxPlainOperations} comparisons and operations in all"
+            : ChangedKeys.Check(this);
 
-    /// <summary>Decodes a transaction that has passed <see cref="KvCommand.Check"/>. The result refers to the bytes.</summary>
+    /// <summary>
+    /// Decodes a transaction that has passed <see cref="KvCommand.Check"/>. The result refers to the bytes.
+    /// </summary>
     internal static TransactionPlan Decode(ReadOnlyMemory<byte> command)
     {
         TransactionReader reader = new(command.Span);
@@ -36,7 +48,11 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         return new TransactionPlan(compares, success, failure);
     }
 
-    private static PlannedOperation[] DecodeBranch(ReadOnlyMemory<byte> command, ref TransactionReader reader, long count)
+    private static PlannedOperation[] DecodeBranch(
+        ReadOnlyMemory<byte> command,
+        ref TransactionReader reader,
+        long count
+    )
     {
         var operations = new PlannedOperation[count];
         for (int i = 0; i < operations.Length; i++)

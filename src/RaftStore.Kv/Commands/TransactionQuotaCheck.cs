@@ -5,21 +5,30 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Checks a transaction's net effect against the prefix quotas, before anything changes. The order of operations matters only if several change the
-/// same key.</summary>
+/// <summary>
+/// Checks a transaction's net effect against the prefix quotas, before anything changes. The order of operations
+/// matters only if several change the same key.
+/// </summary>
 internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
 {
-    private static readonly Comparer<KeySizeChange> ByKey = Comparer<KeySizeChange>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+    private static readonly Comparer<KeySizeChange> ByKey = Comparer<KeySizeChange>.Create(
+        (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span)
+    );
 
-    /// <summary>The transaction's puts whose keys are covered by a prefix quota. A put is removed from this set if a later operation overwrites or deletes its
-    /// key.</summary>
+    /// <summary>
+    /// The transaction's puts whose keys are covered by a prefix quota. A put is removed from this set if a later
+    /// operation overwrites or deletes its key.
+    /// </summary>
     private readonly SortedSet<KeySizeChange> _puts = new(ByKey);
     private readonly List<KeyRange> _deletes = [];
 
     /// <summary>After <see cref="Check"/>: the result if a quota refuses the transaction; otherwise null.</summary>
     internal KvResult? Refusal { get; private set; }
 
-    /// <summary>Checks the chosen branch lazily, one step per yield. Deleted keys are measured only if the puts alone would exceed a quota.</summary>
+    /// <summary>
+    /// Checks the chosen branch lazily, one step per yield. Deleted keys are measured only if the puts alone would
+    /// exceed a quota.
+    /// </summary>
     internal IEnumerable Check(TransactionBranch branch)
     {
         Add(branch);
@@ -38,7 +47,9 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
                 return true;
             };
 
-            foreach (KeyRange range in deleted.Within(KeyRange.Prefix(meter.Prefix)).TakeWhile(_ => !meter.Allows(growth)))
+            foreach (
+                KeyRange range in deleted.Within(KeyRange.Prefix(meter.Prefix)).TakeWhile(_ => !meter.Allows(growth))
+            )
             {
                 RangeScan scan = new(state.Versions, range, ChangeId.Latest) { Meter = cost };
                 while (!scan.IsOver && !meter.Allows(growth) && !cost.IsExceeded)
@@ -55,21 +66,33 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
 
             if (!meter.Allows(growth))
             {
-                Refusal = new KvResult(KvStatus.PrefixQuotaReached, state.Revision, 0, 0, null) { Quota = state.Quotas.Refuse(meter) };
+                Refusal = new KvResult(KvStatus.PrefixQuotaReached, state.Revision, 0, 0, null)
+                {
+                    Quota = state.Quotas.Refuse(meter),
+                };
                 yield break;
             }
         }
     }
 
-    /// <summary>The usage that the puts add to each quota. If the transaction deletes a key and then puts it, this method counts the key as new.
-    /// <see cref="Check"/> later subtracts the sizes of the deleted keys from this usage.</summary>
+    /// <summary>
+    /// The usage that the puts add to each quota. If the transaction deletes a key and then puts it, this method counts
+    /// the key as new. <see cref="Check"/> later subtracts the sizes of the deleted keys from this usage.
+    /// </summary>
     private SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> GrowthOfPuts(RangeSet deleted)
     {
         SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> sums = new(QuotaTable.InnermostFirst);
         foreach (KeySizeChange put in _puts)
         {
-            QuotaUsageDelta growth = QuotaUsageDelta.Of(deleted.Contains(put.Key.Span) ? 0 : put.BytesBefore, put.BytesAfter);
-            for (QuotaTable.QuotaUsageMeter? meter = state.Quotas.Innermost(put.Key.Span); meter is not null; meter = meter.Outer)
+            QuotaUsageDelta growth = QuotaUsageDelta.Of(
+                deleted.Contains(put.Key.Span) ? 0 : put.BytesBefore,
+                put.BytesAfter
+            );
+            for (
+                QuotaTable.QuotaUsageMeter? meter = state.Quotas.Innermost(put.Key.Span);
+                meter is not null;
+                meter = meter.Outer
+            )
             {
                 sums[meter] = sums.GetValueOrDefault(meter) + growth;
             }
@@ -87,7 +110,9 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             {
                 Add(nested);
             }
-            else if (CommandLayout.TryRead(command.Span, out PutCommand put) && state.Quotas.Innermost(put.Key) is not null)
+            else if (
+                CommandLayout.TryRead(command.Span, out PutCommand put) && state.Quotas.Innermost(put.Key) is not null
+            )
             {
                 int bytesBefore = state.Versions.Find(put.Key, branch.LikelyLeaves?[i]).Live?.StoredBytes ?? 0;
                 KeySizeChange written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
@@ -109,8 +134,12 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
     {
         _deletes.Add(range);
         KeySizeChange start = new(range.Start, 0, 0);
-        while (_puts.Count > 0 && ByKey.Compare(start, _puts.Max) <= 0 && _puts.GetViewBetween(start, _puts.Max).Min is var first
-            && range.Contains(first.Key.Span))
+        while (
+            _puts.Count > 0
+            && ByKey.Compare(start, _puts.Max) <= 0
+            && _puts.GetViewBetween(start, _puts.Max).Min is var first
+            && range.Contains(first.Key.Span)
+        )
         {
             _puts.Remove(first);
         }

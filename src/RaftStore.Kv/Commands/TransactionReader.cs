@@ -1,6 +1,9 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Splits an encoded <see cref="KvTransaction"/> into its parts, without allocating. Read all comparisons first, and then all operations.</summary>
+/// <summary>
+/// Splits an encoded <see cref="KvTransaction"/> into its parts, without allocating. Read all comparisons first, and
+/// then all operations.
+/// </summary>
 /// <param name="command">At least a transaction's header.</param>
 internal ref struct TransactionReader(ReadOnlySpan<byte> command)
 {
@@ -23,7 +26,10 @@ internal ref struct TransactionReader(ReadOnlySpan<byte> command)
     /// <summary>Where the next operation is in the command; an empty range if it is cut off.</summary>
     internal Range ReadOperation()
     {
-        if (!BinaryPrimitives.TryReadUInt32LittleEndian(_command[_position..], out uint length) || length > RemainingBytes - sizeof(uint))
+        if (
+            !BinaryPrimitives.TryReadUInt32LittleEndian(_command[_position..], out uint length)
+            || length > RemainingBytes - sizeof(uint)
+        )
         {
             return default;
         }

@@ -3,8 +3,10 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. Every log begins with this command. Propose it again only after every
-/// member supports the new version.</summary>
+/// <summary>
+/// Raises the <see cref="RulesVersion"/> for all later entries. Every log begins with this command. Propose it again
+/// only after every member supports the new version.
+/// </summary>
 /// <param name="Version">The command has no effect unless the requested version is above the active version.</param>
 /// <remarks>
 /// <code>

@@ -1,6 +1,9 @@
 namespace RaftStore.Kv.Export;
 
-/// <summary>The annex of an export: all of a state that a list of its keys, values, revisions and lease ids leaves out, except for the history.</summary>
+/// <summary>
+/// The annex of an export: all of a state that a list of its keys, values, revisions and lease ids leaves out, except
+/// for the history.
+/// </summary>
 /// <remarks>
 /// Little-endian:
 /// <code>

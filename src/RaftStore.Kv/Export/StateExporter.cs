@@ -7,10 +7,15 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Export;
 
-/// <summary>Lists the keys of one view in the order in which they were written, while the store changes. With the <see cref="StateAnnex"/>, they give
-/// <see cref="StateImporter"/> the same state without its history. Needs 16 bytes of native memory for each key. Not thread-safe.</summary>
-/// <remarks>The methods work lazily, a short step for each element, and hold no lock between steps. <see cref="Prepare"/> must end before the others begin.
-/// All throw <see cref="RevisionCompactedException"/> if the reader has expired.</remarks>
+/// <summary>
+/// Lists the keys of one view in the order in which they were written, while the store changes. With the
+/// <see cref="StateAnnex"/>, they give <see cref="StateImporter"/> the same state without its history. Needs 16 bytes
+/// of native memory for each key. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// The methods work lazily, a short step for each element, and hold no lock between steps. <see cref="Prepare"/> must
+/// end before the others begin. All throw <see cref="RevisionCompactedException"/> if the reader has expired.
+/// </remarks>
 public sealed class StateExporter : IDisposable
 {
     private const int EntryBytes = 16;
@@ -25,8 +30,10 @@ public sealed class StateExporter : IDisposable
     private readonly NativeSegment _entries;
     private readonly int _count;
 
-    /// <summary>Versions that the store has moved since the last step. Only the view's versions count, and they move only while there are sparse segments to
-    /// empty. Guarded by the store's lock.</summary>
+    /// <summary>
+    /// Versions that the store has moved since the last step. Only the view's versions count, and they move only while
+    /// there are sparse segments to empty. Guarded by the store's lock.
+    /// </summary>
     private readonly Queue<(ChangeId Id, long From, long To)> _moves = new();
 
     private VersionTotals _history;
@@ -51,7 +58,11 @@ public sealed class StateExporter : IDisposable
     /// <summary>Sorts the keys, and hashes the history.</summary>
     public IEnumerable<object?> Prepare()
     {
-        for (long position = _reader.FindFirstChange(_reader.View.Summary.DroppedRevision); position < _reader.View.ChangeCount;)
+        for (
+            long position = _reader.FindFirstChange(_reader.View.Summary.DroppedRevision);
+            position < _reader.View.ChangeCount;
+
+        )
         {
             position = HashHistory(position);
             yield return null;
@@ -75,28 +86,40 @@ public sealed class StateExporter : IDisposable
         Entries.Sort();
     }
 
-    /// <summary>Passes each key to a visitor, oldest first, without reading its value. The visitor's result is ignored.</summary>
+    /// <summary>
+    /// Passes each key to a visitor, oldest first, without reading its value. The visitor's result is ignored.
+    /// </summary>
     public IEnumerable<object?> VisitKeys(ItemVisitor visitor) => Visit(visitor, isReverse: false);
 
-    /// <summary>Like <see cref="VisitKeys"/>, but the values are read, and <see cref="KvItemSpan.Value"/> does not allocate.</summary>
-    /// <exception cref="KvInvariantException">Thrown after the last key if the state in memory does not match its hash.</exception>
+    /// <summary>
+    /// Like <see cref="VisitKeys"/>, but the values are read, and <see cref="KvItemSpan.Value"/> does not allocate.
+    /// </summary>
+    /// <exception cref="KvInvariantException">
+    /// Thrown after the last key if the state in memory does not match its hash.
+    /// </exception>
     public IEnumerable<object?> VisitValues(ItemVisitor visitor)
     {
         byte[] buffer = new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
         VersionTotals totals = _history;
-        foreach (object? step in VisitKeys((in KvItemSpan stored) =>
-        {
-            KvItemSpan item = stored.Decompress(buffer);
-            totals.Add(item, replacedBytes: 0);
-            return visitor(item);
-        }))
+        foreach (
+            object? step in VisitKeys(
+                (in KvItemSpan stored) =>
+                {
+                    KvItemSpan item = stored.Decompress(buffer);
+                    totals.Add(item, replacedBytes: 0);
+                    return visitor(item);
+                }
+            )
+        )
         {
             yield return step;
         }
 
         if (totals.HashSum != _reader.View.Summary.VersionSum)
         {
-            KvInvariant.Broken($"the {_count} keys in memory do not match the state hash at applied index {_reader.View.AppliedIndex}");
+            KvInvariant.Broken(
+                $"the {_count} keys in memory do not match the state hash at applied index {_reader.View.AppliedIndex}"
+            );
         }
     }
 
@@ -118,7 +141,9 @@ public sealed class StateExporter : IDisposable
         // The target may compute checksums, which must not happen under the lock.
         ArrayBufferWriter<byte> batch = new();
         long[] previous = new long[StateAnnex.NumbersPerKey];
-        foreach (object? step in Visit((in KvItemSpan item) => WriteStamp(batch, item.Stamp, previous), isReverse: true))
+        foreach (
+            object? step in Visit((in KvItemSpan item) => WriteStamp(batch, item.Stamp, previous), isReverse: true)
+        )
         {
             target.Write(batch.WrittenSpan);
             batch.ResetWrittenCount();
@@ -133,11 +158,18 @@ public sealed class StateExporter : IDisposable
         _entries.Dispose();
     }
 
-    private static UInt128 Pack(ChangeId id, long address) => ((((UInt128)id.Revision << 32) | (uint)id.Ordinal) << VersionStore.AddressBits) | (ulong)address;
+    private static UInt128 Pack(ChangeId id, long address) =>
+        ((((UInt128)id.Revision << 32) | (uint)id.Ordinal) << VersionStore.AddressBits) | (ulong)address;
 
     private static bool WriteStamp(ArrayBufferWriter<byte> target, in VersionMetadata stamp, long[] previous)
     {
-        ReadOnlySpan<long> numbers = [stamp.Ordinal, stamp.ClusterTimeMs, stamp.Attribution.TimeMs, stamp.Attribution.Account];
+        ReadOnlySpan<long> numbers =
+        [
+            stamp.Ordinal,
+            stamp.ClusterTimeMs,
+            stamp.Attribution.TimeMs,
+            stamp.Attribution.Account,
+        ];
         Span<byte> bytes = target.GetSpan(10 * numbers.Length);
         int length = 0;
         for (int i = 0; i < numbers.Length; i++)
@@ -165,11 +197,18 @@ public sealed class StateExporter : IDisposable
     {
         using StoreLock.LockScope scope = _store.EnterRead(ChangeId.EndOf(_reader.View.Summary.DroppedRevision));
         long endBytes = _history.StoredBytes + BatchBytes;
-        for (long end = Math.Min(_reader.View.ChangeCount, position + VersionStore.ReadBatch); position < end && _history.StoredBytes < endBytes; position++)
+        for (
+            long end = Math.Min(_reader.View.ChangeCount, position + VersionStore.ReadBatch);
+            position < end && _history.StoredBytes < endBytes;
+            position++
+        )
         {
             KeyVersion change = _store.EventAt(position);
             _lastChangeMs = change.Stamp.ClusterTimeMs;
-            if ((change.IsTombstone ? _store[change.DeletedAddress] : _store.FindReplaced(change.Key, change.Stamp)) is { } replaced)
+            if (
+                (change.IsTombstone ? _store[change.DeletedAddress] : _store.FindReplaced(change.Key, change.Stamp)) is
+                { } replaced
+            )
             {
                 _history.Add(replaced.AsSpan(), replacedBytes: 0);
             }
@@ -185,7 +224,7 @@ public sealed class StateExporter : IDisposable
 
     private IEnumerable<object?> Visit(ItemVisitor visitor, bool isReverse)
     {
-        for (int done = 0; done < _count;)
+        for (int done = 0; done < _count; )
         {
             done = VisitBatch(visitor, isReverse, done);
             yield return null;
@@ -212,10 +251,14 @@ public sealed class StateExporter : IDisposable
         return done;
     }
 
-    /// <summary>Updates the address of a moved version. There is no such entry if the version is history, or was found after its move.</summary>
+    /// <summary>
+    /// Updates the address of a moved version. There is no such entry if the version is history, or was found after its
+    /// move.
+    /// </summary>
     private static void Follow(Span<UInt128> entries, UInt128 moved, long address)
     {
-        // Keys that were restored from a snapshot of etcd may share an id, and earlier moves leave their addresses unsorted.
+        // Keys that were restored from a snapshot of etcd may share an id, and earlier moves leave their addresses
+        // unsorted.
         UInt128 id = moved & ~AddressMask;
         int before = entries.BinarySearch(id - 1);
         for (int i = before < 0 ? ~before : before + 1; i < entries.Length && (entries[i] & ~AddressMask) == id; i++)

@@ -8,9 +8,14 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Export;
 
-/// <summary>Builds a store without history from keys that keep their revisions and versions. The rest of the state comes from a <see cref="StateAnnex"/>, or is
-/// added piece by piece. Not thread-safe.</summary>
-/// <remarks>Every method throws <see cref="FormatException"/> for input that no store can hold. The importer is useless afterwards.</remarks>
+/// <summary>
+/// Builds a store without history from keys that keep their revisions and versions. The rest of the state comes from a
+/// <see cref="StateAnnex"/>, or is added piece by piece. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// Every method throws <see cref="FormatException"/> for input that no store can hold. The importer is useless
+/// afterwards.
+/// </remarks>
 public sealed class StateImporter : IDisposable
 {
     private readonly KvState _state = new(KvLimits.Default);
@@ -26,7 +31,9 @@ public sealed class StateImporter : IDisposable
     private bool _hasGivenStore;
 
     /// <summary>Begins with an empty store.</summary>
-    /// <param name="checksOnly">True to keep only keys and tables in memory. <see cref="Complete"/> then gives no store.</param>
+    /// <param name="checksOnly">
+    /// True to keep only keys and tables in memory. <see cref="Complete"/> then gives no store.
+    /// </param>
     public StateImporter(bool checksOnly) => _checksOnly = checksOnly;
 
     /// <summary>The users and roles so far.</summary>
@@ -35,22 +42,42 @@ public sealed class StateImporter : IDisposable
     /// <summary>The number of leases so far.</summary>
     public int LeaseCount => _state.Leases.Count;
 
-    /// <summary>Takes the tables from an annex. Call this first, and then add only the keys of the same export, newest first.</summary>
-    /// <param name="readBlock">Returns the annex's next bytes, or nothing at its end. They must stay valid until the next call.</param>
+    /// <summary>
+    /// Takes the tables from an annex. Call this first, and then add only the keys of the same export, newest first.
+    /// </summary>
+    /// <param name="readBlock">
+    /// Returns the annex's next bytes, or nothing at its end. They must stay valid until the next call.
+    /// </param>
     public void UseAnnex(Func<ReadOnlyMemory<byte>> readBlock)
     {
         _annex = readBlock;
         _state.Rules = RulesVersion.None;
-        Require(Take(StateAnnex.Magic.Length).AsSpan().SequenceEqual(StateAnnex.Magic), "RaftStore's part has an unknown format");
-        _header = SnapshotFormat.ReadHeader(Take(SnapshotFormat.HeaderBytes), out int tables, out _hash, RulesVersion.OldestRestorable);
+        Require(
+            Take(StateAnnex.Magic.Length).AsSpan().SequenceEqual(StateAnnex.Magic),
+            "RaftStore's part has an unknown format"
+        );
+        _header = SnapshotFormat.ReadHeader(
+            Take(SnapshotFormat.HeaderBytes),
+            out int tables,
+            out _hash,
+            RulesVersion.OldestRestorable
+        );
         for (; tables > 0; tables--)
         {
-            StateTable? table = _state.Tables.Find(SnapshotFormat.ReadTableHeader(Take(SnapshotFormat.TableHeaderBytes), out long records));
-            Require(table is not null, "it holds an unknown table. If a newer version of RaftStore wrote it, use that version");
+            StateTable? table = _state.Tables.Find(
+                SnapshotFormat.ReadTableHeader(Take(SnapshotFormat.TableHeaderBytes), out long records)
+            );
+            Require(
+                table is not null,
+                "it holds an unknown table. If a newer version of RaftStore wrote it, use that version"
+            );
             for (; records > 0; records--)
             {
                 uint bytes = BinaryPrimitives.ReadUInt32LittleEndian(Take(TableView.RecordHeaderBytes));
-                Require(bytes <= TableView.MaxRecordBytes && table!.TryRestore(Take((int)bytes)), "it holds a record that does not fit its table");
+                Require(
+                    bytes <= TableView.MaxRecordBytes && table!.TryRestore(Take((int)bytes)),
+                    "it holds a record that does not fit its table"
+                );
             }
         }
 
@@ -80,10 +107,21 @@ public sealed class StateImporter : IDisposable
     /// <summary>Adds a user, with a new account number.</summary>
     /// <param name="secret">See <see cref="AuthAccount.Secret"/>.</param>
     public void AddUser(string name, string secret, IReadOnlyList<string> roles) =>
-        Add(new AuthAccount(name, IsToken: false, Auth.NextAccountNumber, secret, Auth.Revision + 1, ExpiresMs: 0, roles));
+        Add(
+            new AuthAccount(
+                name,
+                IsToken: false,
+                Auth.NextAccountNumber,
+                secret,
+                Auth.Revision + 1,
+                ExpiresMs: 0,
+                roles
+            )
+        );
 
     /// <summary>Adds a role without administrative permissions.</summary>
-    public void AddRole(string name, IReadOnlyList<KeyPermission> permissions) => Add(new AuthRole(name, permissions, AdminPermissions.None));
+    public void AddRole(string name, IReadOnlyList<KeyPermission> permissions) =>
+        Add(new AuthRole(name, permissions, AdminPermissions.None));
 
     /// <summary>Turns authentication on.</summary>
     public void EnableAuth() => _state.Auth.Change(isEnabled: true, [], []);
@@ -92,21 +130,39 @@ public sealed class StateImporter : IDisposable
     public bool HasKey(ReadOnlySpan<byte> key) => _state.Versions.Find(key).IsLive;
 
     /// <summary>Adds a key that has not been added yet, and copies its bytes. Its lease must exist.</summary>
-    public void AddKey(ReadOnlySpan<byte> keyAndValue, int keyBytes, long createRevision, long modRevision, long version, long lease)
+    public void AddKey(
+        ReadOnlySpan<byte> keyAndValue,
+        int keyBytes,
+        long createRevision,
+        long modRevision,
+        long version,
+        long lease
+    )
     {
         if (keyBytes is 0 or > HardLimits.MaxKeyBytes || keyAndValue.Length - keyBytes > HardLimits.MaxValueBytes)
         {
-            throw new FormatException($"a key has {keyBytes} bytes and its value {keyAndValue.Length - keyBytes}, but RaftStore "
-                + $"holds keys of 1 to {HardLimits.MaxKeyBytes} bytes and values of up to {HardLimits.MaxValueBytes}");
+            throw new FormatException(
+                $"a key has {keyBytes} bytes and its value {keyAndValue.Length - keyBytes}, but RaftStore "
+                    + $"holds keys of 1 to {HardLimits.MaxKeyBytes} bytes and values of up to {HardLimits.MaxValueBytes}"
+            );
         }
 
-        Require(createRevision > 0 && createRevision <= modRevision && version is > 0 and <= BumpRevisionCommand.MaxRevision,
-            "a key has impossible revisions or an impossible version");
-        VersionMetadata stamp = WithAnnex(new VersionMetadata(createRevision, modRevision, version, lease, ClusterTimeMs: 0));
+        Require(
+            createRevision > 0
+                && createRevision <= modRevision
+                && version is > 0 and <= BumpRevisionCommand.MaxRevision,
+            "a key has impossible revisions or an impossible version"
+        );
+        VersionMetadata stamp = WithAnnex(
+            new VersionMetadata(createRevision, modRevision, version, lease, ClusterTimeMs: 0)
+        );
         KvItemSpan item = new(keyAndValue, keyBytes, stamp);
         KeyLookupResult was = _state.Versions.Find(item.Key);
-        Require(was.Newest is null && (_checksOnly ? lease == 0 || HasLease(lease) : _state.Reindex(item.Key, before: default, stamp)),
-            "a key is repeated, or its lease does not exist");
+        Require(
+            was.Newest is null
+                && (_checksOnly ? lease == 0 || HasLease(lease) : _state.Reindex(item.Key, before: default, stamp)),
+            "a key is repeated, or its lease does not exist"
+        );
         _state.Versions.Append(was, item.Key, _checksOnly ? [] : item.Value, stamp, isEvent: false);
         _totals.Add(item, replacedBytes: 0);
         _totals.Keys = _totals.Keys + 1;
@@ -115,20 +171,53 @@ public sealed class StateImporter : IDisposable
 
     /// <summary>Ends the import. With an annex, checks that the state is the one that was exported.</summary>
     /// <param name="revision">The store's revision.</param>
-    /// <returns>The store, which the caller must dispose, and its description. With an annex, the state hash is that of the exported state with its history.
-    /// Without one, it is empty.</returns>
+    /// <returns>
+    /// The store, which the caller must dispose, and its description. With an annex, the state hash is that of the
+    /// exported state with its history. Without one, it is empty.
+    /// </returns>
     public (KvStore? Store, KvSnapshotInfo Facts) Complete(long revision)
     {
-        Require(revision >= Math.Max(1, _lastModRevision) && (_header is not null || revision <= BumpRevisionCommand.MaxRevision),
-            "its revision is impossible, or above 2^52");
-        StateSummary? exported = _header is null ? null : _header with { VersionSum = unchecked(_totals.HashSum + _historySum) };
-        Require(exported is null || (exported.Revision == revision && exported.Hash() == _hash && _block.IsEmpty && _annex!().IsEmpty),
-            "its keys do not match the state hash that it records");
+        Require(
+            revision >= Math.Max(1, _lastModRevision)
+                && (_header is not null || revision <= BumpRevisionCommand.MaxRevision),
+            "its revision is impossible, or above 2^52"
+        );
+        StateSummary? exported = _header is null
+            ? null
+            : _header with
+            {
+                VersionSum = unchecked(_totals.HashSum + _historySum),
+            };
+        Require(
+            exported is null
+                || (exported.Revision == revision && exported.Hash() == _hash && _block.IsEmpty && _annex!().IsEmpty),
+            "its keys do not match the state hash that it records"
+        );
         StateSummary summary = exported ?? _state.Summarize() with { AppliedIndex = 1 };
-        _state.Restore(summary with { Revision = revision, CompactedRevision = revision, DroppedRevision = revision, OwedTrims = 0 }, _totals);
+        _state.Restore(
+            summary with
+            {
+                Revision = revision,
+                CompactedRevision = revision,
+                DroppedRevision = revision,
+                OwedTrims = 0,
+            },
+            _totals
+        );
         _hasGivenStore = !_checksOnly;
-        return (_checksOnly ? null : new KvStore(_state), new KvSnapshotInfo(
-            revision, revision, summary.AppliedIndex, summary.ClusterTimeMs, _totals.Keys, _totals.Keys, _totals.StoredBytes, exported?.HashText() ?? ""));
+        return (
+            _checksOnly ? null : new KvStore(_state),
+            new KvSnapshotInfo(
+                revision,
+                revision,
+                summary.AppliedIndex,
+                summary.ClusterTimeMs,
+                _totals.Keys,
+                _totals.Keys,
+                _totals.StoredBytes,
+                exported?.HashText() ?? ""
+            )
+        );
     }
 
     /// <summary>Frees the keys, unless they belong to a completed store.</summary>
@@ -150,11 +239,17 @@ public sealed class StateImporter : IDisposable
 
     private void Add(AuthRecord record)
     {
-        if (AuthRecord.Read(record.ToRecord()) is null || Auth.FindSameAs(record) is not null || Auth.Content.Count == AuthView.MaxRecords)
+        if (
+            AuthRecord.Read(record.ToRecord()) is null
+            || Auth.FindSameAs(record) is not null
+            || Auth.Content.Count == AuthView.MaxRecords
+        )
         {
-            throw new FormatException($"'{record.Name[..Math.Min(record.Name.Length, AuthRecord.MaxPlainNameLength)]}' cannot be stored. "
-                + $"RaftStore holds {AuthView.MaxRecords} users and roles of {AuthRecord.MaxBytes >> 10} KiB each, with distinct "
-                + $"names of 1 to {AuthRecord.MaxNameLength} characters. Change it in the source, and save that again");
+            throw new FormatException(
+                $"'{record.Name[..Math.Min(record.Name.Length, AuthRecord.MaxPlainNameLength)]}' cannot be stored. "
+                    + $"RaftStore holds {AuthView.MaxRecords} users and roles of {AuthRecord.MaxBytes >> 10} KiB each, with distinct "
+                    + $"names of 1 to {AuthRecord.MaxNameLength} characters. Change it in the source, and save that again"
+            );
         }
 
         _state.Auth.Change(Auth.IsEnabled, [record], []);
@@ -173,9 +268,19 @@ public sealed class StateImporter : IDisposable
             _stamp[i] = unchecked(_stamp[i] + ((zigzag >>> 1) ^ -(zigzag & 1)));
         }
 
-        Require(_stamp is [>= 0 and <= int.MaxValue, >= 0, ..] and ([.., 0, 0] or [.., > 0 and <= Attribution.MaxTimeMs, >= Attribution.LeaseExpiry])
-            && _stamp[1] <= _header.ClusterTimeMs, "a key has an impossible time or author");
-        return stamp with { Ordinal = (int)_stamp[0], ClusterTimeMs = _stamp[1], Attribution = new Attribution(_stamp[2], _stamp[3]) };
+        Require(
+            _stamp
+                is [>= 0 and <= int.MaxValue, >= 0, ..]
+                    and ([.., 0, 0] or [.., > 0 and <= Attribution.MaxTimeMs, >= Attribution.LeaseExpiry])
+                && _stamp[1] <= _header.ClusterTimeMs,
+            "a key has an impossible time or author"
+        );
+        return stamp with
+        {
+            Ordinal = (int)_stamp[0],
+            ClusterTimeMs = _stamp[1],
+            Attribution = new Attribution(_stamp[2], _stamp[3]),
+        };
     }
 
     private long TakeVarint()

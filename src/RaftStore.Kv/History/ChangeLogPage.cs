@@ -10,20 +10,33 @@ public readonly record struct LoggedChange(byte[] Key, long Version, int ValueBy
 
 /// <summary>What one revision changed in a range.</summary>
 /// <param name="Changes">The first few changes, in the order in which they were made.</param>
-public sealed record LoggedRevision(long Revision, Attribution Attribution, long Puts, long Deletes, IReadOnlyList<LoggedChange> Changes)
+public sealed record LoggedRevision(
+    long Revision,
+    Attribution Attribution,
+    long Puts,
+    long Deletes,
+    IReadOnlyList<LoggedChange> Changes
+)
 {
     /// <summary>The longest prefix that all counted keys share; null if <see cref="Changes"/> lists them all.</summary>
     public byte[]? CommonPrefix { get; init; }
 }
 
-/// <summary>Reads one page of the revisions that changed a range, newest first, in steps. The page shows only the keys that the reader may read. Its cost does
-/// not depend on the length of the history. Not thread-safe.</summary>
+/// <summary>
+/// Reads one page of the revisions that changed a range, newest first, in steps. The page shows only the keys that the
+/// reader may read. Its cost does not depend on the length of the history. Not thread-safe.
+/// </summary>
 public sealed class ChangeLogPage
 {
-    /// <summary>A page ends at the next revision once it has examined this many changes, even if it is empty. That takes a few milliseconds.</summary>
+    /// <summary>
+    /// A page ends at the next revision once it has examined this many changes, even if it is empty. That takes a few
+    /// milliseconds.
+    /// </summary>
     private const int MaxExamined = 100_000;
 
-    /// <summary>The size of a page's keys. Each change and each revision counts <see cref="OverheadBytes"/> more.</summary>
+    /// <summary>
+    /// The size of a page's keys. Each change and each revision counts <see cref="OverheadBytes"/> more.
+    /// </summary>
     private const int MaxBytes = 256 << 10;
 
     private const int OverheadBytes = 100;
@@ -93,7 +106,10 @@ public sealed class ChangeLogPage
 
             if (_keys.Contains(next.Key))
             {
-                _shared = (_position - 1, _counts == default ? next.Key.Length : next.Key.CommonPrefixLength(SharedPrefix(store)));
+                _shared = (
+                    _position - 1,
+                    _counts == default ? next.Key.Length : next.Key.CommonPrefixLength(SharedPrefix(store))
+                );
                 _counts = next.IsTombstone ? (_counts.Puts, _counts.Deletes + 1) : (_counts.Puts + 1, _counts.Deletes);
                 _listed.Enqueue(_position - 1);
             }
@@ -107,7 +123,8 @@ public sealed class ChangeLogPage
         return true;
     }
 
-    private ReadOnlySpan<byte> SharedPrefix(VersionStore store) => store.EventAt(_shared.Position).Key[.._shared.Length];
+    private ReadOnlySpan<byte> SharedPrefix(VersionStore store) =>
+        store.EventAt(_shared.Position).Key[.._shared.Length];
 
     private bool TryBeginRevision(KeyVersion change)
     {
@@ -135,7 +152,12 @@ public sealed class ChangeLogPage
             }
 
             byte[]? prefix = changes.Count < _counts.Puts + _counts.Deletes ? SharedPrefix(store).ToArray() : null;
-            _revisions.Add(new LoggedRevision(revision.ModRevision, revision.Attribution, _counts.Puts, _counts.Deletes, changes) { CommonPrefix = prefix });
+            _revisions.Add(
+                new LoggedRevision(revision.ModRevision, revision.Attribution, _counts.Puts, _counts.Deletes, changes)
+                {
+                    CommonPrefix = prefix,
+                }
+            );
             _bytes += OverheadBytes + (prefix?.Length ?? 0);
         }
 

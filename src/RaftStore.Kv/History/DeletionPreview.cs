@@ -4,7 +4,10 @@ using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.History;
 
-/// <summary>Finds out, in steps, whether the deletion of a range at a reader's revision could be undone right afterwards. Not thread-safe.</summary>
+/// <summary>
+/// Finds out, in steps, whether the deletion of a range at a reader's revision could be undone right afterwards. Not
+/// thread-safe.
+/// </summary>
 public sealed class DeletionPreview
 {
     private readonly KvView _view;
@@ -27,7 +30,9 @@ public sealed class DeletionPreview
     /// <summary>What the undo would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
     public long UndoCost { get; private set; }
 
-    /// <summary>True if the history could keep the deleted values, and the store could hold them twice during the undo.</summary>
+    /// <summary>
+    /// True if the history could keep the deleted values, and the store could hold them twice during the undo.
+    /// </summary>
     public bool HasRoomForUndo
     {
         get
@@ -36,7 +41,8 @@ public sealed class DeletionPreview
             long roomBytes = Math.Clamp(freeBytes, 0, _view.Limits.MaxHistoryBytes);
             long addedBytes = _freedBytes + (_keys * KvLimits.TombstoneBytes);
             long historyBytes = Math.Min(_view.HistoryBytes + addedBytes, roomBytes);
-            return addedBytes <= roomBytes && _freedBytes <= RevertCheck.MaxPutBytes(_view.Limits, freeBytes - historyBytes);
+            return addedBytes <= roomBytes
+                && _freedBytes <= RevertCheck.MaxPutBytes(_view.Limits, freeBytes - historyBytes);
         }
     }
 

@@ -12,8 +12,10 @@ public readonly record struct DiffCursor(byte[] Head, long Skipped)
     public bool BelongsTo(KeyRange range) => range.Contains(Head) || range.Start.Span.StartsWith(Head);
 }
 
-/// <summary>Finds one page of the keys that differ between two revisions, in key order and in steps. A key differs if it exists at only one revision, or has
-/// two values. The page shows only the keys that the reader may read. Not thread-safe.</summary>
+/// <summary>
+/// Finds one page of the keys that differ between two revisions, in key order and in steps. A key differs if it exists
+/// at only one revision, or has two values. The page shows only the keys that the reader may read. Not thread-safe.
+/// </summary>
 public sealed class DiffPage
 {
     /// <summary>The size of a page's keys, which are held in memory.</summary>
@@ -39,7 +41,14 @@ public sealed class DiffPage
     /// <param name="keysOnly">True if the caller will not read the values.</param>
     /// <param name="cursor">Where the page begins; null for the first page.</param>
     /// <exception cref="Auth.AccessDeniedException">The reader may read nothing in the range.</exception>
-    public DiffPage(KvReader reader, KeyRange range, (long From, long To) revisions, int maxKeys, bool keysOnly, DiffCursor? cursor = null)
+    public DiffPage(
+        KvReader reader,
+        KeyRange range,
+        (long From, long To) revisions,
+        int maxKeys,
+        bool keysOnly,
+        DiffCursor? cursor = null
+    )
     {
         _maxKeys = maxKeys;
         _keysOnly = keysOnly;
@@ -51,8 +60,9 @@ public sealed class DiffPage
 
         long older = Math.Min(revisions.From, revisions.To);
         long newer = Math.Max(revisions.From, revisions.To);
-        _scans = new Queue<DiffScan>(reader.View.ReadableParts(range)
-            .Select(part => new DiffScan(reader.Store, part, older, newer)));
+        _scans = new Queue<DiffScan>(
+            reader.View.ReadableParts(range).Select(part => new DiffScan(reader.Store, part, older, newer))
+        );
     }
 
     /// <summary>The keys found so far.</summary>

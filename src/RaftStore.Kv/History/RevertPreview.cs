@@ -4,7 +4,9 @@ using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.History;
 
-/// <summary>Counts what a <see cref="RevertCommand"/> would do at a reader's revision, in steps. Not thread-safe.</summary>
+/// <summary>
+/// Counts what a <see cref="RevertCommand"/> would do at a reader's revision, in steps. Not thread-safe.
+/// </summary>
 public sealed class RevertPreview
 {
     /// <summary>The most keys in <see cref="LeasedKeys"/>.</summary>
@@ -44,10 +46,14 @@ public sealed class RevertPreview
     /// <summary>The revision to return to.</summary>
     public long To => _command.To;
 
-    /// <summary>The first key that fails the command's condition, with its last change; null if the condition holds.</summary>
+    /// <summary>
+    /// The first key that fails the command's condition, with its last change; null if the condition holds.
+    /// </summary>
     public (byte[] Key, long Revision)? Conflict { get; private set; }
 
-    /// <summary>For the undo of a whole revision: its keys, or their common prefix if there are many. Otherwise empty.</summary>
+    /// <summary>
+    /// For the undo of a whole revision: its keys, or their common prefix if there are many. Otherwise empty.
+    /// </summary>
     public IReadOnlyList<KeyRange> RevisionKeys => _revisionKeys;
 
     /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
@@ -115,7 +121,12 @@ public sealed class RevertPreview
             (Puts, Deletes) = target is null ? (Puts, Deletes + 1) : (Puts + 1, Deletes);
             PutBytes += target?.StoredBytes + KvLimits.VersionOverheadBytes ?? 0;
         }
-        else if (DiffScan.HasLease(target, current) && DiffScan.Differs(target, current) && ++Leased <= MaxLeasedKeys && _leasedKeyBytes < MaxLeasedKeyBytes)
+        else if (
+            DiffScan.HasLease(target, current)
+            && DiffScan.Differs(target, current)
+            && ++Leased <= MaxLeasedKeys
+            && _leasedKeyBytes < MaxLeasedKeyBytes
+        )
         {
             _leasedKeys.Add(current.Key.ToArray());
             _leasedKeyBytes += current.Key.Length;

@@ -38,29 +38,41 @@ public static class Timeline
     public const long ToleranceMs = ClockHistory.ToleranceMs;
 
     /// <summary>Names the author of a change, even if the account has been deleted.</summary>
-    public static Author AuthorOf(this KvView view, Attribution change) => change.IsKnown ? view.AuthorOf(change.Account) : new(AuthorKind.Unknown, "unknown");
+    public static Author AuthorOf(this KvView view, Attribution change) =>
+        change.IsKnown ? view.AuthorOf(change.Account) : new(AuthorKind.Unknown, "unknown");
 
     /// <summary>Names an account, as in <see cref="Attribution.Account"/>.</summary>
-    public static Author AuthorOf(this KvView view, long account) => account switch
-    {
-        Attribution.LeaseExpiry => new(AuthorKind.LeaseExpiry, "lease expiry"),
-        0 => new(AuthorKind.Anonymous, "anonymous"),
-        AuthAccount.ClusterNumber => new(AuthorKind.Cluster, "cluster"),
-        _ => (view.Table<AuthView>().Find(account) ?? view.Table<FormerAccountsView>().Accounts.GetValueOrDefault(account)) is { } found
-            ? new(found.IsToken ? AuthorKind.Token : AuthorKind.User, found.Name)
-            : new(AuthorKind.Unknown, FormattableString.Invariant($"deleted account {account}")),
-    };
+    public static Author AuthorOf(this KvView view, long account) =>
+        account switch
+        {
+            Attribution.LeaseExpiry => new(AuthorKind.LeaseExpiry, "lease expiry"),
+            0 => new(AuthorKind.Anonymous, "anonymous"),
+            AuthAccount.ClusterNumber => new(AuthorKind.Cluster, "cluster"),
+            _ => (
+                view.Table<AuthView>().Find(account)
+                ?? view.Table<FormerAccountsView>().Accounts.GetValueOrDefault(account)
+            )
+                is { } found
+                ? new(found.IsToken ? AuthorKind.Token : AuthorKind.User, found.Name)
+                : new(AuthorKind.Unknown, FormattableString.Invariant($"deleted account {account}")),
+        };
 
     /// <summary>True if the clock that dated a revision disagrees with a later clock by more than a second.</summary>
-    public static bool IsTimeInDoubt(this KvView view, long revision) => view.Table<ClockView>().History.IsInDoubt(revision);
+    public static bool IsTimeInDoubt(this KvView view, long revision) =>
+        view.Table<ClockView>().History.IsInDoubt(revision);
 
-    /// <summary>The first revision that can be found by its time; null until a leader has given the time of day.</summary>
-    public static long? FirstDatedRevision(this KvView view) => view.Table<ClockView>().History.Periods is [var first, ..] ? first.FirstRevision : null;
+    /// <summary>
+    /// The first revision that can be found by its time; null until a leader has given the time of day.
+    /// </summary>
+    public static long? FirstDatedRevision(this KvView view) =>
+        view.Table<ClockView>().History.Periods is [var first, ..] ? first.FirstRevision : null;
 
     /// <summary>Finds the revision that was the newest at a time. Checks no permission. O(log n).</summary>
     /// <param name="timeMs">Milliseconds since 1970.</param>
-    /// <returns>The first and the last candidate. They differ if a clock was wrong, or if revisions have no time. Of several revisions with the same keys and
-    /// values, the newest is given. A candidate may be compacted.</returns>
+    /// <returns>
+    /// The first and the last candidate. They differ if a clock was wrong, or if revisions have no time. Of several
+    /// revisions with the same keys and values, the newest is given. A candidate may be compacted.
+    /// </returns>
     public static (long First, long Last) RevisionsAt(this KvReader reader, long timeMs)
     {
         (KvView view, VersionStore store) = (reader.View, reader.Store);
@@ -72,20 +84,29 @@ public static class Timeline
         long Find(long clusterMs)
         {
             long next = store.FindEventAfter(ChangeId.EndOf(dropped));
-            for (long high = view.ChangeCount; next < high;)
+            for (long high = view.ChangeCount; next < high; )
             {
                 long middle = (next + high) >> 1;
-                (next, high) = store.EventAt(middle).Stamp.ClusterTimeMs > clusterMs ? (next, middle) : (middle + 1, high);
+                (next, high) =
+                    store.EventAt(middle).Stamp.ClusterTimeMs > clusterMs ? (next, middle) : (middle + 1, high);
             }
 
-            long revision = Math.Clamp(clusterMs < clock.DroppedMs ? 0 : RevisionBefore(next), bounds.MinRevision, bounds.MaxRevision);
+            long revision = Math.Clamp(
+                clusterMs < clock.DroppedMs ? 0 : RevisionBefore(next),
+                bounds.MinRevision,
+                bounds.MaxRevision
+            );
             return revision < dropped ? revision : RevisionBefore(store.FindEventAfter(ChangeId.EndOf(revision)));
         }
 
-        long RevisionBefore(long position) => position < view.ChangeCount ? store.EventAt(position).ModRevision - 1 : view.Revision;
+        long RevisionBefore(long position) =>
+            position < view.ChangeCount ? store.EventAt(position).ModRevision - 1 : view.Revision;
     }
 
-    /// <summary>The time of the first change after a readable revision, in milliseconds since 1970; 0 if there is none, or if its time is unknown.</summary>
+    /// <summary>
+    /// The time of the first change after a readable revision, in milliseconds since 1970; 0 if there is none, or if
+    /// its time is unknown.
+    /// </summary>
     public static long TimeAfter(this KvReader reader, long revision)
     {
         using StoreLock.LockScope scope = reader.Store.EnterRead(ChangeId.EndOf(revision));

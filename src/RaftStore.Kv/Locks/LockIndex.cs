@@ -2,20 +2,29 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Locks;
 
-/// <summary>The live keys that are claims on locks, sorted by lock and then by arrival. Immutable, so any thread may read it.</summary>
-/// <remarks>The index follows from the keys, so it is in neither the snapshots nor the state hash. Without it, each fenced write would have to scan the lock's
-/// prefix, which may hold any number of other keys. Finding a claim takes O(log n).</remarks>
+/// <summary>
+/// The live keys that are claims on locks, sorted by lock and then by arrival. Immutable, so any thread may read it.
+/// </summary>
+/// <remarks>
+/// The index follows from the keys, so it is in neither the snapshots nor the state hash. Without it, each fenced write
+/// would have to scan the lock's prefix, which may hold any number of other keys. Finding a claim takes O(log n).
+/// </remarks>
 public sealed class LockIndex
 {
-    /// <summary>The longest queue that a lock request may join. A search within a queue ends after this many claims.</summary>
+    /// <summary>
+    /// The longest queue that a lock request may join. A search within a queue ends after this many claims.
+    /// </summary>
     public const int MaxQueueLength = 10_000;
 
     internal static readonly LockIndex Empty = new(
         ImmutableSortedSet<LockClaim>.Empty.WithComparer(Comparer<LockClaim>.Create(CompareByArrival)),
         ImmutableSortedSet<LockClaim>.Empty.WithComparer(Comparer<LockClaim>.Create(CompareByOwner)),
-        memoryBytes: 0);
+        memoryBytes: 0
+    );
 
-    /// <summary>The memory of a claim without its key: the record, the array's header and the nodes of the trees.</summary>
+    /// <summary>
+    /// The memory of a claim without its key: the record, the array's header and the nodes of the trees.
+    /// </summary>
     private const int OverheadBytes = 192;
 
     private readonly ImmutableSortedSet<LockClaim> _claims;
@@ -49,14 +58,18 @@ public sealed class LockIndex
     /// <summary>The number of claims on a lock, including the holder's.</summary>
     public int QueueLength(ReadOnlySpan<byte> name) => EndOf(name) - StartOf(name);
 
-    /// <summary>The first <see cref="MaxQueueLength"/> claims on a lock: the holder, and then the waiters in order.</summary>
+    /// <summary>
+    /// The first <see cref="MaxQueueLength"/> claims on a lock: the holder, and then the waiters in order.
+    /// </summary>
     public IEnumerable<LockClaim> Queue(ReadOnlySpan<byte> name)
     {
         int length = Math.Min(QueueLength(name), MaxQueueLength);
         return Enumerable.Range(StartOf(name), length).Select(position => _claims[position]);
     }
 
-    /// <summary>The current version of a claim; null if its key has been deleted since, even if it was then put again.</summary>
+    /// <summary>
+    /// The current version of a claim; null if its key has been deleted since, even if it was then put again.
+    /// </summary>
     public LockClaim? Find(LockClaim claim) => _claims.TryGetValue(claim, out LockClaim? current) ? current : null;
 
     /// <summary>The holder of each lock whose name begins with a prefix, in the order of the names.</summary>
@@ -96,11 +109,16 @@ public sealed class LockIndex
     {
         LockClaim? stored = Find(claim);
         KvInvariant.Check(stored is not null, "a lock's key was not in the index");
-        return new LockIndex(_claims.Remove(stored), _owned.Remove(stored), MemoryBytes - claim.Key.Length - OverheadBytes);
+        return new LockIndex(
+            _claims.Remove(stored),
+            _owned.Remove(stored),
+            MemoryBytes - claim.Key.Length - OverheadBytes
+        );
     }
 
     /// <summary>A claim to search for. No search finds it, because every real claim has a lease.</summary>
-    private static LockClaim Probe(ReadOnlySpan<byte> name, long token) => new(LockClaim.KeyOf(name, lease: 0), Lease: 0, token, ModRevision: 0);
+    private static LockClaim Probe(ReadOnlySpan<byte> name, long token) =>
+        new(LockClaim.KeyOf(name, lease: 0), Lease: 0, token, ModRevision: 0);
 
     private static int CompareByOwner(LockClaim left, LockClaim right)
     {

@@ -1,11 +1,17 @@
 namespace RaftStore.Kv.Memory;
 
-/// <summary>Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.</summary>
-/// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are free. To empty a sparse segment, the owner
-/// moves the records that <see cref="NextToMove"/> returns. Because records can be moved, fragmentation stays bounded for any mix of record sizes.
-/// <para>A record is an i32 length, then the data. A freed record is marked by storing the bitwise complement of its length. An address consists of a segment
-/// number and an offset.</para></remarks>
-/// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record above 1/8 of this size gets its own segment.</param>
+/// <summary>
+/// Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.
+/// </summary>
+/// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are
+/// free. To empty a sparse segment, the owner moves the records that <see cref="NextToMove"/> returns. Because records
+/// can be moved, fragmentation stays bounded for any mix of record sizes.
+/// <para>A record is an i32 length, then the data. A freed record is marked by storing the bitwise complement of its
+/// length. An address consists of a segment number and an offset.</para></remarks>
+/// <param name="segmentBytes">
+/// The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record above 1/8 of this size gets its own
+/// segment.
+/// </param>
 internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDisposable
 {
     internal const int DefaultSegmentBytes = 1 << OffsetBits;
@@ -19,14 +25,17 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private readonly List<ArenaSegment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Defragmentation keeps moved records apart from new ones. A record that has lived long enough to be moved tends to live much longer. Segments that hold
-    // only moved records rarely become fragmented.
+    // Defragmentation keeps moved records apart from new ones. A record that has lived long enough to be moved tends to
+    // live much longer. Segments that hold only moved records rarely become fragmented.
     private ArenaSegment? _headForNew;
     private ArenaSegment? _headForMoved;
     private ArenaSegment? _emptying;
     private int _emptyingOffset;
 
-    /// <summary>The total size of the records in all allocated segments, including freed records. This count approximates the resident memory.</summary>
+    /// <summary>
+    /// The total size of the records in all allocated segments, including freed records. This count approximates the
+    /// resident memory.
+    /// </summary>
     internal long UsedBytes { get; private set; }
 
     /// <summary>Bytes of the records that are not free.</summary>
@@ -48,7 +57,8 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     }
 
     /// <summary>Asks the processor to load the start of a record into its cache.</summary>
-    internal void Prefetch(long address) => _segments[(int)(address >> OffsetBits)]!.Memory.Prefetch((int)(address & (DefaultSegmentBytes - 1)));
+    internal void Prefetch(long address) =>
+        _segments[(int)(address >> OffsetBits)]!.Memory.Prefetch((int)(address & (DefaultSegmentBytes - 1)));
 
     /// <summary>Adds a record, which the caller then fills.</summary>
     /// <returns>Its address, below 2^43.</returns>
@@ -63,21 +73,31 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         if (!TryRelease(segment))
         {
             record.Fill(Poison);
-            BinaryPrimitives.WriteInt32LittleEndian(segment.Memory.Bytes[(int)(address & (DefaultSegmentBytes - 1))..], ~record.Length);
+            BinaryPrimitives.WriteInt32LittleEndian(
+                segment.Memory.Bytes[(int)(address & (DefaultSegmentBytes - 1))..],
+                ~record.Length
+            );
         }
     }
 
-    /// <summary>True if the freed bytes exceed a threshold: a fraction of the live bytes, plus three segments.</summary>
+    /// <summary>
+    /// True if the freed bytes exceed a threshold: a fraction of the live bytes, plus three segments.
+    /// </summary>
     /// <param name="divisor">Sets the fraction of the live bytes: for example, 4 means a quarter.</param>
-    internal bool IsFragmented(int divisor) => _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
+    internal bool IsFragmented(int divisor) =>
+        _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
 
-    /// <summary>Returns the address of the next record to move out of the sparsest segment. Call this method only while <see cref="IsFragmented"/> is
-    /// true.</summary>
+    /// <summary>
+    /// Returns the address of the next record to move out of the sparsest segment. Call this method only while
+    /// <see cref="IsFragmented"/> is true.
+    /// </summary>
     internal long NextToMove()
     {
         if (_emptying is null)
         {
-            _emptying = _segments.Where(segment => segment is not null && !IsHead(segment)).MaxBy(segment => segment!.UsedBytes - segment.LiveBytes)!;
+            _emptying = _segments
+                .Where(segment => segment is not null && !IsHead(segment))
+                .MaxBy(segment => segment!.UsedBytes - segment.LiveBytes)!;
             _emptyingOffset = 0;
         }
 

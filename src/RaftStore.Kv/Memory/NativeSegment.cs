@@ -4,10 +4,14 @@ using System.Runtime.Intrinsics.X86;
 
 namespace RaftStore.Kv.Memory;
 
-/// <summary>A block of memory outside the garbage-collected heap. This class is the state machine's only unsafe code. Every access is bounds-checked, and a
-/// disposed block has length 0.</summary>
-/// <remarks>On Linux the block is an anonymous mapping, because <c>munmap</c> releases memory at once, whereas <c>free</c> may keep it. A page becomes resident
-/// when it is first written.</remarks>
+/// <summary>
+/// A block of memory outside the garbage-collected heap. This class is the state machine's only unsafe code. Every
+/// access is bounds-checked, and a disposed block has length 0.
+/// </summary>
+/// <remarks>
+/// On Linux the block is an anonymous mapping, because <c>munmap</c> releases memory at once, whereas <c>free</c> may
+/// keep it. A page becomes resident when it is first written.
+/// </remarks>
 internal sealed unsafe partial class NativeSegment : IDisposable
 {
     private const int ReadWrite = 0x1 | 0x2;
@@ -16,8 +20,10 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     private const int PopulateWrite = 23;
     private const int CacheLineBytes = 64;
 
-    /// <summary>How much memory <see cref="Prefault"/> maps at a time. In a VM, this took 40 µs instead of 65 µs for single page faults. Larger steps were no
-    /// faster, and would delay single writes.</summary>
+    /// <summary>
+    /// How much memory <see cref="Prefault"/> maps at a time. In a VM, this took 40 µs instead of 65 µs for single page
+    /// faults. Larger steps were no faster, and would delay single writes.
+    /// </summary>
     private const int PrefaultBytes = 64 << 10;
 
     private byte* _start;
@@ -28,18 +34,21 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     internal NativeSegment(int length)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(length);
-        nint start = OperatingSystem.IsLinux() ? Map(0, (nuint)length, ReadWrite, PrivateAnonymous, -1, 0) : (nint)NativeMemory.Alloc((nuint)length);
+        nint start = OperatingSystem.IsLinux()
+            ? Map(0, (nuint)length, ReadWrite, PrivateAnonymous, -1, 0)
+            : (nint)NativeMemory.Alloc((nuint)length);
         if (start == -1)
         {
             throw new InsufficientMemoryException(
-                $"The system refused {length} bytes for the store. Check its memory, and the limit vm.max_map_count.");
+                $"The system refused {length} bytes for the store. Check its memory, and the limit vm.max_map_count."
+            );
         }
 
         _start = (byte*)start;
         Length = length;
 
-        // Disable transparent huge pages. The first write to a huge page zeroes 2 MiB, which took up to 5 ms in a VM. Zeroing a huge page would stall all nodes
-        // at once.
+        // Disable transparent huge pages. The first write to a huge page zeroes 2 MiB, which took up to 5 ms in a VM.
+        // Zeroing a huge page would stall all nodes at once.
         _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)length, NoHugePages) : 0;
     }
 
@@ -51,7 +60,10 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     /// <summary>The block's memory. The span must not be used after <see cref="Dispose"/>.</summary>
     internal Span<byte> Bytes => new(_start, Length);
 
-    /// <summary>Makes the block's first bytes resident, because they are about to be written. This is only a hint, which Linux follows from 5.14 on.</summary>
+    /// <summary>
+    /// Makes the block's first bytes resident, because they are about to be written. This is only a hint, which Linux
+    /// follows from 5.14 on.
+    /// </summary>
     internal void Prefault(int bytes)
     {
         if (bytes > _prefaultedBytes && OperatingSystem.IsLinux())
@@ -62,11 +74,16 @@ internal sealed unsafe partial class NativeSegment : IDisposable
         }
     }
 
-    /// <summary>Asks an x86 processor to load three cache lines. A prefetch is only a hint, and never causes a memory fault.</summary>
+    /// <summary>
+    /// Asks an x86 processor to load three cache lines. A prefetch is only a hint, and never causes a memory fault.
+    /// </summary>
     internal void Prefetch(int offset) => Prefetch(_start + offset, 3 * CacheLineBytes);
 
-    /// <summary>Prefetches the first bytes of an object. Prefetching is safe even if the garbage collector moves the object.</summary>
-    internal static void Prefetch(object target, int bytes) => Prefetch((byte*)Unsafe.As<object, nint>(ref target), bytes);
+    /// <summary>
+    /// Prefetches the first bytes of an object. Prefetching is safe even if the garbage collector moves the object.
+    /// </summary>
+    internal static void Prefetch(object target, int bytes) =>
+        Prefetch((byte*)Unsafe.As<object, nint>(ref target), bytes);
 
     /// <inheritdoc/>
     public void Dispose()

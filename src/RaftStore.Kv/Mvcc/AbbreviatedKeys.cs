@@ -3,9 +3,11 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Short forms of the keys in one B+tree node. The keys' common prefix is stored once. The four bytes after the common prefix are called the key's
-/// "head" (Graefe and Larson, "B-tree indexes and CPU caches", ICDE 2001). Reading a whole key costs a cache miss, so a search compares the four-byte heads
-/// first.</summary>
+/// <summary>
+/// Short forms of the keys in one B+tree node. The keys' common prefix is stored once. The four bytes after the common
+/// prefix are called the key's "head" (Graefe and Larson, "B-tree indexes and CPU caches", ICDE 2001). Reading a whole
+/// key costs a cache miss, so a search compares the four-byte heads first.
+/// </summary>
 internal struct AbbreviatedKeys()
 {
     private byte[] _prefix = [];
@@ -15,8 +17,10 @@ internal struct AbbreviatedKeys()
     /// <summary>True if all keys share at least two more bytes than the stored common prefix has.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
 
-    /// <summary>Narrows the search for a key to a range of entries, which the caller must then compare by their full keys. Entries before the returned range
-    /// are smaller than the key, and entries after the range are larger.</summary>
+    /// <summary>
+    /// Narrows the search for a key to a range of entries, which the caller must then compare by their full keys.
+    /// Entries before the returned range are smaller than the key, and entries after the range are larger.
+    /// </summary>
     internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))
@@ -32,18 +36,26 @@ internal struct AbbreviatedKeys()
 
     internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
 
-    /// <summary>Quickly checks whether the key at this position may equal the given key. If this method returns true, the caller must still compare the full
-    /// keys.</summary>
-    internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
+    /// <summary>
+    /// Quickly checks whether the key at this position may equal the given key. If this method returns true, the caller
+    /// must still compare the full keys.
+    /// </summary>
+    internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) =>
+        key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
 
-    /// <summary>Clears the entries, and sets the prefix to the common prefix of <paramref name="first"/> and <paramref name="last"/>.</summary>
+    /// <summary>
+    /// Clears the entries, and sets the prefix to the common prefix of <paramref name="first"/> and
+    /// <paramref name="last"/>.
+    /// </summary>
     internal void Reset(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         ReadOnlySpan<byte> prefix = first[..first.CommonPrefixLength(last)];
         (_prefix, _count) = (prefix.SequenceEqual(_prefix) ? _prefix : prefix.ToArray(), 0);
     }
 
-    /// <summary>Adds an entry. Returns false if the new key does not start with the prefix that the node's keys share.</summary>
+    /// <summary>
+    /// Adds an entry. Returns false if the new key does not start with the prefix that the node's keys share.
+    /// </summary>
     internal bool TryInsert(int position, ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))

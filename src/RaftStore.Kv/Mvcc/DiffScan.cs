@@ -6,8 +6,11 @@ namespace RaftStore.Kv.Mvcc;
 /// <returns>False to stop before this key.</returns>
 internal delegate bool DiffVisitor(KeyVersion? older, KeyVersion newer);
 
-/// <summary>Finds the keys of a range that were written between two revisions, in key order. The scan skips the subtrees of the index that have not changed,
-/// so its cost follows the changes and not the size of the range. It resumes correctly if the store changes meanwhile. Not thread-safe.</summary>
+/// <summary>
+/// Finds the keys of a range that were written between two revisions, in key order. The scan skips the subtrees of the
+/// index that have not changed, so its cost follows the changes and not the size of the range. It resumes correctly if
+/// the store changes meanwhile. Not thread-safe.
+/// </summary>
 /// <param name="older">A point in history that is not dropped.</param>
 /// <param name="newer">A point in history that the store has reached, at or after <paramref name="older"/>.</param>
 internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId older, ChangeId newer) : IChangeScan
@@ -16,20 +19,24 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId olde
 
     /// <summary>Scans between the ends of two revisions.</summary>
     internal DiffScan(VersionStore store, KeyRange range, long older, long newer)
-        : this(store, range, ChangeId.EndOf(older), ChangeId.EndOf(newer))
-    {
-    }
+        : this(store, range, ChangeId.EndOf(older), ChangeId.EndOf(newer)) { }
 
     /// <inheritdoc/>
     public bool IsOver { get; private set; }
 
-    /// <summary>Is charged for each key that the scan examines. That includes the unchanged keys of a changed leaf, which differ between nodes. So only a
-    /// read may have a meter.</summary>
+    /// <summary>
+    /// Is charged for each key that the scan examines. That includes the unchanged keys of a changed leaf, which differ
+    /// between nodes. So only a read may have a meter.
+    /// </summary>
     internal CostMeter? Meter { get; init; }
 
     /// <summary>True if a key exists at only one of the two revisions, or has different values.</summary>
-    internal static bool Differs(KeyVersion? older, KeyVersion newer) => older is not { } old ? !newer.IsTombstone
-        : newer.IsTombstone || old.StoredBytes != newer.StoredBytes || old.AsSpan().CompareValueTo(newer.Value) != 0;
+    internal static bool Differs(KeyVersion? older, KeyVersion newer) =>
+        older is not { } old
+            ? !newer.IsTombstone
+            : newer.IsTombstone
+                || old.StoredBytes != newer.StoredBytes
+                || old.AsSpan().CompareValueTo(newer.Value) != 0;
 
     /// <summary>True if the key has a lease at either revision.</summary>
     internal static bool HasLease(KeyVersion? older, KeyVersion newer) =>
@@ -85,7 +92,8 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId olde
             return true;
         }
 
-        KeyVersion? before = first is { } found && store[found.Slot.Address] is { IsTombstone: false } live ? live : null;
+        KeyVersion? before =
+            first is { } found && store[found.Slot.Address] is { IsTombstone: false } live ? live : null;
         bytes += before?.StoredBytes ?? 0;
         return visitor(before, store[last!.Value.Slot.Address]);
     }

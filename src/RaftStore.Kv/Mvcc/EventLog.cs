@@ -1,8 +1,12 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>The addresses of the versions in history, in the order of their changes. An event keeps its position until it is removed. Not
-/// thread-safe.</summary>
-/// <remarks>The log grows in chunks, because doubling an array of millions of events would stall the apply thread.</remarks>
+/// <summary>
+/// The addresses of the versions in history, in the order of their changes. An event keeps its position until it is
+/// removed. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// The log grows in chunks, because doubling an array of millions of events would stall the apply thread.
+/// </remarks>
 internal sealed class EventLog
 {
     private const int ChunkEvents = 1024;
@@ -18,8 +22,11 @@ internal sealed class EventLog
     /// <summary>The memory of the chunks, in bytes.</summary>
     internal long MemoryBytes => (long)_chunks.Count * ChunkEvents * sizeof(long);
 
-    /// <summary>The event at a position between <see cref="Start"/> (inclusive) and <see cref="End"/> (exclusive).</summary>
-    internal ref long this[long position] => ref _chunks[(int)((position / ChunkEvents) - (Start / ChunkEvents))][position % ChunkEvents];
+    /// <summary>
+    /// The event at a position between <see cref="Start"/> (inclusive) and <see cref="End"/> (exclusive).
+    /// </summary>
+    internal ref long this[long position] =>
+        ref _chunks[(int)((position / ChunkEvents) - (Start / ChunkEvents))][position % ChunkEvents];
 
     internal void Append(long address)
     {

@@ -35,7 +35,9 @@ internal abstract class IndexNode
     /// <summary>Maximum number of slots in a leaf, or of children in an inner node.</summary>
     internal const int Capacity = 128;
 
-    /// <summary>The approximate number of bytes that this base class's fields take at the start of a node object.</summary>
+    /// <summary>
+    /// The approximate number of bytes that this base class's fields take at the start of a node object.
+    /// </summary>
     internal const int HeadBytes = (Capacity * sizeof(uint)) + 96;
 
     private AbbreviatedKeys _heads = new();
@@ -60,11 +62,15 @@ internal abstract class IndexNode
     /// <summary>The last leaf of this subtree.</summary>
     internal LeafNode LastLeaf => this is InnerNode inner ? inner.Children[^1].LastLeaf : (LeafNode)this;
 
-    /// <summary>Finds the nearest leaf beyond this subtree that has changed since a point in history; null if there is none. O(log n).</summary>
+    /// <summary>
+    /// Finds the nearest leaf beyond this subtree that has changed since a point in history; null if there is none.
+    /// O(log n).
+    /// </summary>
     /// <param name="direction">1 to search forwards, -1 to search backwards.</param>
     /// <param name="orLive">True to stop at a leaf with a live key too.</param>
     internal LeafNode? NextChangedLeaf(ChangeId since, int direction, bool orLive) =>
-        Parent?.FindChangedLeaf(Parent.PositionOf(this) + direction, since, direction, orLive) ?? Parent?.NextChangedLeaf(since, direction, orLive);
+        Parent?.FindChangedLeaf(Parent.PositionOf(this) + direction, since, direction, orLive)
+        ?? Parent?.NextChangedLeaf(since, direction, orLive);
 
     /// <summary>True if no slot in this subtree was added or superseded after the given point in history.</summary>
     internal bool IsUnchangedSince(ChangeId id) => !ChangeId.EndOf(LastRevision).IsAfter(id);
@@ -76,10 +82,14 @@ internal abstract class IndexNode
     internal abstract void PrefetchParts();
 }
 
-/// <summary>A leaf of sorted slots. The slots hold no object references, so the garbage collector does not scan them.</summary>
+/// <summary>
+/// A leaf of sorted slots. The slots hold no object references, so the garbage collector does not scan them.
+/// </summary>
 internal sealed class LeafNode : IndexNode
 {
-    /// <summary>The bytes of memory that a leaf uses, including its separator and its entry in the parent node.</summary>
+    /// <summary>
+    /// The bytes of memory that a leaf uses, including its separator and its entry in the parent node.
+    /// </summary>
     internal const int Bytes = (Capacity * (sizeof(long) + sizeof(uint))) + 224;
 
     private IndexSlotArray _slots;
@@ -113,7 +123,10 @@ internal sealed class LeafNode : IndexNode
         return live;
     }
 
-    /// <summary>Replaces <paramref name="removed"/> slots, starting at <paramref name="position"/>, with the slots in <paramref name="added"/>.</summary>
+    /// <summary>
+    /// Replaces <paramref name="removed"/> slots, starting at <paramref name="position"/>, with the slots in
+    /// <paramref name="added"/>.
+    /// </summary>
     internal void Splice(int position, int removed, params ReadOnlySpan<IndexSlot> added)
     {
         Span<IndexSlot> all = _slots;
@@ -129,20 +142,26 @@ internal sealed class LeafNode : IndexNode
     }
 }
 
-/// <summary>A node above the leaves. All versions in <c>Children[i]</c> sort before <c>Separators[i]</c>. All versions in <c>Children[i + 1]</c> sort at or
-/// after <c>Separators[i]</c>.</summary>
+/// <summary>
+/// A node above the leaves. All versions in <c>Children[i]</c> sort before <c>Separators[i]</c>. All versions in
+/// <c>Children[i + 1]</c> sort at or after <c>Separators[i]</c>.
+/// </summary>
 internal sealed class InnerNode : IndexNode
 {
     internal override int Count => Children.Count;
 
-    /// <summary>Which children have live keys, so that a scan need not touch the others. Every change below this node resets it to null. Readers may race
-    /// to fill it, with the same result.</summary>
+    /// <summary>
+    /// Which children have live keys, so that a scan need not touch the others. Every change below this node resets it
+    /// to null. Readers may race to fill it, with the same result.
+    /// </summary>
     internal bool[]? LiveChildren { get; set; }
 
     internal List<IndexNode> Children { get; } = [];
 
-    /// <summary>A separator is usually the shortest prefix that separates two keys. If one key's versions span two children, the separator between those
-    /// children is the whole key plus a change id.</summary>
+    /// <summary>
+    /// A separator is usually the shortest prefix that separates two keys. If one key's versions span two children, the
+    /// separator between those children is the whole key plus a change id.
+    /// </summary>
     internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
 
     internal override void PrefetchParts()
@@ -164,7 +183,10 @@ internal sealed class InnerNode : IndexNode
         return position;
     }
 
-    /// <summary>Like <see cref="IndexNode.NextChangedLeaf"/>, but searches this node's children, beginning with the one at a position.</summary>
+    /// <summary>
+    /// Like <see cref="IndexNode.NextChangedLeaf"/>, but searches this node's children, beginning with the one at a
+    /// position.
+    /// </summary>
     internal LeafNode? FindChangedLeaf(int position, ChangeId since, int direction, bool orLive)
     {
         for (; position >= 0 && position < Count; position += direction)
@@ -218,10 +240,15 @@ internal sealed class InnerNode : IndexNode
     }
 }
 
-/// <summary>A position in the index: before a slot, or at the end of a leaf. A cursor is valid until a slot is added or removed.</summary>
+/// <summary>
+/// A position in the index: before a slot, or at the end of a leaf. A cursor is valid until a slot is added or removed.
+/// </summary>
 internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 {
-    /// <summary>If this cursor is at the end of a leaf and another leaf follows, returns the start of that leaf. Otherwise returns this cursor.</summary>
+    /// <summary>
+    /// If this cursor is at the end of a leaf and another leaf follows, returns the start of that leaf. Otherwise
+    /// returns this cursor.
+    /// </summary>
     internal IndexCursor Normalized => Position == Leaf.Count && Leaf.Next is { } next ? new(next, 0) : this;
 
     /// <summary>True if the cursor points at a slot; false at the end of a leaf.</summary>
@@ -229,11 +256,17 @@ internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 
     internal IndexSlot Slot => Leaf.Slots[Position];
 
-    /// <summary>The cursor for the next slot. The position after a leaf's last slot is the start of the next leaf, if there is one.</summary>
+    /// <summary>
+    /// The cursor for the next slot. The position after a leaf's last slot is the start of the next leaf, if there is
+    /// one.
+    /// </summary>
     internal IndexCursor Next => new IndexCursor(Leaf, Position + 1).Normalized;
 
     /// <summary>The slot before this position; null at the start of the index.</summary>
-    internal IndexCursor? Previous => Position > 0 ? new(Leaf, Position - 1) : Leaf.Previous is { } previous ? new(previous, previous.Count - 1) : null;
+    internal IndexCursor? Previous =>
+        Position > 0 ? new(Leaf, Position - 1)
+        : Leaf.Previous is { } previous ? new(previous, previous.Count - 1)
+        : null;
 
     /// <summary>How many versions and how many live keys come before this position. O(log n).</summary>
     internal (long Versions, long LiveKeys) Rank()
@@ -251,8 +284,11 @@ internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
         return (versions, live);
     }
 
-    /// <summary>The nearest slot, beginning with this one, that may have been live at a point in history; null if there is none. Reads no version, and takes
-    /// O(log n) however many it skips. As of <see cref="ChangeId.Latest"/>, the slot is live.</summary>
+    /// <summary>
+    /// The nearest slot, beginning with this one, that may have been live at a point in history; null if there is none.
+    /// Reads no version, and takes O(log n) however many it skips. As of <see cref="ChangeId.Latest"/>, the slot is
+    /// live.
+    /// </summary>
     /// <param name="direction">1 to search forwards, -1 to search backwards.</param>
     internal IndexCursor? SkipDead(ChangeId asOf, int direction)
     {

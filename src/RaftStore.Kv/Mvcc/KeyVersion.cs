@@ -3,7 +3,10 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>The position of a change in history, like etcd's main and sub revision. A read "as of" a change id sees that change and all earlier ones.</summary>
+/// <summary>
+/// The position of a change in history, like etcd's main and sub revision. A read "as of" a change id sees that change
+/// and all earlier ones.
+/// </summary>
 /// <param name="Revision">The revision that made the change.</param>
 /// <param name="Ordinal">The change's number within its revision, from 0.</param>
 internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparable<ChangeId>
@@ -15,7 +18,8 @@ internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparab
     internal static ChangeId EndOf(long revision) => new(revision, int.MaxValue);
 
     /// <inheritdoc/>
-    public int CompareTo(ChangeId other) => Revision != other.Revision ? Revision.CompareTo(other.Revision) : Ordinal.CompareTo(other.Ordinal);
+    public int CompareTo(ChangeId other) =>
+        Revision != other.Revision ? Revision.CompareTo(other.Revision) : Ordinal.CompareTo(other.Ordinal);
 
     internal bool IsAfter(ChangeId other) => CompareTo(other) > 0;
 }
@@ -25,11 +29,20 @@ internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparab
 /// <param name="ModRevision">The revision that created this version.</param>
 /// <param name="Version">The number of writes to the key since its creation; 0 marks a tombstone.</param>
 /// <param name="Lease">The key's lease; 0 for none. In a tombstone: the lease whose expiry deleted the key.</param>
-/// <param name="ClusterTimeMs">Cluster time of the entry that created this version. Compaction uses this time to tell how old a revision is.</param>
+/// <param name="ClusterTimeMs">
+/// Cluster time of the entry that created this version. Compaction uses this time to tell how old a revision is.
+/// </param>
 /// <param name="Ordinal">See <see cref="ChangeId"/>.</param>
 /// <param name="Attribution">When the version was written, and by whom.</param>
 internal readonly record struct VersionMetadata(
-    long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0, Attribution Attribution = default)
+    long CreateRevision,
+    long ModRevision,
+    long Version,
+    long Lease,
+    long ClusterTimeMs,
+    int Ordinal = 0,
+    Attribution Attribution = default
+)
 {
     internal ChangeId Id => new(ModRevision, Ordinal);
 
@@ -37,8 +50,11 @@ internal readonly record struct VersionMetadata(
     internal bool IsTombstone => Version == 0;
 }
 
-/// <summary>An arena record that holds a version of a key, or a tombstone. The record is valid until memory is next reclaimed. The apply thread may use the
-/// record until the current log entry is fully applied. A reader may use the record while holding the read lock.</summary>
+/// <summary>
+/// An arena record that holds a version of a key, or a tombstone. The record is valid until memory is next reclaimed.
+/// The apply thread may use the record until the current log entry is fully applied. A reader may use the record while
+/// holding the read lock.
+/// </summary>
 /// <remarks>
 /// <code>
 /// 0  u24  bytes of the key, 0 in a tombstone; the top bit is set if the value is compressed
@@ -47,7 +63,8 @@ internal readonly record struct VersionMetadata(
 ///    only with an attribution: u48 time of day, varint account + 1
 ///    the key and the value; in a tombstone, the i64 address of the version that it deletes
 /// </code>
-/// A tombstone shares the deleted version's key, so it is small even for a long key. A tombstone's memory is freed together with the version that it deletes.
+/// A tombstone shares the deleted version's key, so it is small even for a long key. A tombstone's memory is freed
+/// together with the version that it deletes.
 /// </remarks>
 internal readonly struct KeyVersion
 {
@@ -101,9 +118,18 @@ internal readonly struct KeyVersion
 
     /// <summary>Writes a version, and compresses its value if that saves memory.</summary>
     /// <param name="isCompressed">True if the value already has the format of <see cref="ValueCompression"/>.</param>
-    internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isCompressed = false)
+    internal static KeyVersion Create(
+        Arena arena,
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        in VersionMetadata stamp,
+        bool isCompressed = false
+    )
     {
-        KvInvariant.Check(key.Length is > 0 and <= HardLimits.MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
+        KvInvariant.Check(
+            key.Length is > 0 and <= HardLimits.MaxKeyBytes && !stamp.IsTombstone,
+            "a version has an impossible key or stamp"
+        );
         if (isCompressed || value.Length is < ValueCompression.MinValueBytes or > ValueCompression.MaxValueBytes)
         {
             return Write(arena, key, value, stamp, isCompressed ? CompressedFlag : 0);
@@ -111,7 +137,9 @@ internal readonly struct KeyVersion
 
         byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);
         ReadOnlySpan<byte> compressed = ValueCompression.Compress(value, buffer);
-        KeyVersion version = compressed.IsEmpty ? Write(arena, key, value, stamp) : Write(arena, key, compressed, stamp, CompressedFlag);
+        KeyVersion version = compressed.IsEmpty
+            ? Write(arena, key, value, stamp)
+            : Write(arena, key, compressed, stamp, CompressedFlag);
         ArrayPool<byte>.Shared.Return(buffer);
         return version;
     }
@@ -129,7 +157,9 @@ internal readonly struct KeyVersion
     {
         ReadOnlySpan<byte> record = arena[address];
         int keyBytes = KeyBytesOf(record);
-        return keyBytes > 0 ? record.Slice(record[3], keyBytes) : KeyAt(arena, BinaryPrimitives.ReadInt64LittleEndian(record[^sizeof(long)..]));
+        return keyBytes > 0
+            ? record.Slice(record[3], keyBytes)
+            : KeyAt(arena, BinaryPrimitives.ReadInt64LittleEndian(record[^sizeof(long)..]));
     }
 
     /// <summary>The id of the record at an address, without decoding the rest.</summary>
@@ -172,7 +202,15 @@ internal readonly struct KeyVersion
             attribution = new Attribution(timeOfDayMs, unchecked(ReadVarint(record, ref at) - 1));
         }
 
-        return new VersionMetadata(version == 0 ? 0 : revision - age, revision, version, lease, timeMs, ordinal, attribution);
+        return new VersionMetadata(
+            version == 0 ? 0 : revision - age,
+            revision,
+            version,
+            lease,
+            timeMs,
+            ordinal,
+            attribution
+        );
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -188,14 +226,24 @@ internal readonly struct KeyVersion
         return new KvItemSpan(record[record[3]..], KeyBytesOf(record), stamp, isCompressed);
     }
 
-    private static int KeyBytesOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadInt32LittleEndian(record) & (CompressedFlag - 1);
+    private static int KeyBytesOf(ReadOnlySpan<byte> record) =>
+        BinaryPrimitives.ReadInt32LittleEndian(record) & (CompressedFlag - 1);
 
-    private static KeyVersion Write(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, int flags = 0)
+    private static KeyVersion Write(
+        Arena arena,
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        in VersionMetadata stamp,
+        int flags = 0
+    )
     {
         Span<byte> header = stackalloc byte[MaxHeaderBytes];
         int length = StampAt;
         long age = stamp.IsTombstone ? 0 : stamp.ModRevision - stamp.CreateRevision;
-        foreach (long number in (ReadOnlySpan<long>)[stamp.ModRevision, stamp.Ordinal, stamp.ClusterTimeMs, stamp.Version, age, stamp.Lease])
+        foreach (
+            long number in (ReadOnlySpan<long>)
+                [stamp.ModRevision, stamp.Ordinal, stamp.ClusterTimeMs, stamp.Version, age, stamp.Lease]
+        )
         {
             WriteVarint(header, ref length, number);
         }

@@ -1,18 +1,31 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Inspects an item in the store's memory. The visitor runs under the store's read lock, so it must be fast and must not call the store.</summary>
+/// <summary>
+/// Inspects an item in the store's memory. The visitor runs under the store's read lock, so it must be fast and must
+/// not call the store.
+/// </summary>
 /// <returns>False to stop before this item.</returns>
 public delegate bool ItemVisitor(in KvItemSpan item);
 
-/// <summary>A <see cref="KvItem"/> in the store's own memory. The item is valid only until the <see cref="ItemVisitor"/> returns.</summary>
+/// <summary>
+/// A <see cref="KvItem"/> in the store's own memory. The item is valid only until the <see cref="ItemVisitor"/>
+/// returns.
+/// </summary>
 public readonly ref struct KvItemSpan
 {
     private readonly ReadOnlySpan<byte> _stored;
     private readonly int _keyBytes;
     private readonly bool _isCompressed;
 
-    /// <param name="stored">The key, directly followed by the value, which may be compressed; see <see cref="ValueCompression"/>.</param>
-    internal KvItemSpan(ReadOnlySpan<byte> stored, int keyBytes, scoped in VersionMetadata stamp, bool isCompressed = false)
+    /// <param name="stored">
+    /// The key, directly followed by the value, which may be compressed; see <see cref="ValueCompression"/>.
+    /// </param>
+    internal KvItemSpan(
+        ReadOnlySpan<byte> stored,
+        int keyBytes,
+        scoped in VersionMetadata stamp,
+        bool isCompressed = false
+    )
     {
         _stored = stored;
         _keyBytes = keyBytes;
@@ -26,11 +39,15 @@ public readonly ref struct KvItemSpan
     /// <summary>The key's bytes, without a copy.</summary>
     public ReadOnlySpan<byte> Key => _stored[.._keyBytes];
 
-    /// <summary>The value; empty after a deletion. For a compressed value, each call allocates; use <see cref="CopyValueTo"/> to avoid that.</summary>
+    /// <summary>
+    /// The value; empty after a deletion. For a compressed value, each call allocates; use <see cref="CopyValueTo"/> to
+    /// avoid that.
+    /// </summary>
     public ReadOnlySpan<byte> Value => KeyAndValue[_keyBytes..];
 
     /// <summary>Bytes of the value.</summary>
-    public int ValueLength => _isCompressed ? ValueCompression.LengthOf(_stored[_keyBytes..]) : _stored.Length - _keyBytes;
+    public int ValueLength =>
+        _isCompressed ? ValueCompression.LengthOf(_stored[_keyBytes..]) : _stored.Length - _keyBytes;
 
     /// <summary>Bytes of the key and the value.</summary>
     public int Length => _keyBytes + ValueLength;
@@ -81,12 +98,19 @@ public readonly ref struct KvItemSpan
         }
     }
 
-    /// <summary>Compares the value with other bytes, in byte order. The comparison's cost depends only on the length of the shorter of the two
-    /// values.</summary>
+    /// <summary>
+    /// Compares the value with other bytes, in byte order. The comparison's cost depends only on the length of the
+    /// shorter of the two values.
+    /// </summary>
     internal int CompareValueTo(ReadOnlySpan<byte> other) =>
-        _isCompressed ? ValueCompression.Compare(_stored[_keyBytes..], other) : _stored[_keyBytes..].SequenceCompareTo(other);
+        _isCompressed
+            ? ValueCompression.Compare(_stored[_keyBytes..], other)
+            : _stored[_keyBytes..].SequenceCompareTo(other);
 
-    /// <summary>The same item with its value uncompressed. The result may use the buffer, which must have room for a compressed item.</summary>
+    /// <summary>
+    /// The same item with its value uncompressed. The result may use the buffer, which must have room for a compressed
+    /// item.
+    /// </summary>
     internal KvItemSpan Decompress(byte[] buffer)
     {
         if (!_isCompressed)
@@ -99,7 +123,9 @@ public readonly ref struct KvItemSpan
     }
 
     /// <summary>Hashes <see cref="KeyAndValue"/> without allocating.</summary>
-    /// <param name="value">The uncompressed value if the caller has it, which saves decompressing; otherwise empty.</param>
+    /// <param name="value">
+    /// The uncompressed value if the caller has it, which saves decompressing; otherwise empty.
+    /// </param>
     internal UInt128 HashKeyAndValue(ReadOnlySpan<byte> value)
     {
         if (!_isCompressed)

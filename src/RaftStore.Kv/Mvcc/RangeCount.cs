@@ -1,8 +1,11 @@
 namespace RaftStore.Kv.Mvcc;
 
 /// <summary>Counts the keys that a range had at a point in history, in steps. Not thread-safe.</summary>
-/// <remarks>The index gives the present count, which must be corrected for the keys that were created and deleted since. The event log finds them quickly
-/// if the store has few changes, and the index if the range has few. Both searches take turns, and the first to finish decides.</remarks>
+/// <remarks>
+/// The index gives the present count, which must be corrected for the keys that were created and deleted since. The
+/// event log finds them quickly if the store has few changes, and the index if the range has few. Both searches take
+/// turns, and the first to finish decides.
+/// </remarks>
 internal sealed class RangeCount(VersionStore store, KeyRange range, ChangeId asOf, CostMeter meter)
 {
     private DiffScan? _changedKeys;

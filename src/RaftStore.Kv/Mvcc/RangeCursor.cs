@@ -1,7 +1,12 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. Not thread-safe.</summary>
-/// <remarks>Every method throws <see cref="RevisionCompactedException"/> if the versions to read have been reclaimed.</remarks>
+/// <summary>
+/// Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. Not
+/// thread-safe.
+/// </summary>
+/// <remarks>
+/// Every method throws <see cref="RevisionCompactedException"/> if the versions to read have been reclaimed.
+/// </remarks>
 public sealed class RangeCursor
 {
     /// <summary>The memory overhead of each item during sorting, in bytes.</summary>
@@ -31,7 +36,10 @@ public sealed class RangeCursor
     /// <summary>The query that this cursor reads.</summary>
     public RangeQuery Query { get; }
 
-    /// <summary>True if <see cref="RangeQuery.Limit"/> left out items. This flag is valid only after the last item has been read.</summary>
+    /// <summary>
+    /// True if <see cref="RangeQuery.Limit"/> left out items. This flag is valid only after the last item has been
+    /// read.
+    /// </summary>
     public bool More { get; private set; }
 
     /// <summary>True if the last call ended because its time slice was over, and not because of its visitor.</summary>
@@ -41,7 +49,9 @@ public sealed class RangeCursor
 
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
 
-    /// <summary>The capacity of the sort buffer. When the buffer is full, the items beyond the query's limit are discarded.</summary>
+    /// <summary>
+    /// The capacity of the sort buffer. When the buffer is full, the items beyond the query's limit are discarded.
+    /// </summary>
     private long MaxSortedItems => (2L * Limit) + 2;
 
     /// <summary>Counts the keys in the range for one time slice, ignoring the query's limit and filters.</summary>
@@ -54,23 +64,28 @@ public sealed class RangeCursor
         return isKnown;
     }
 
-    /// <summary>Measures the memory for sorting, for one time slice. Unless the query is in key order, that has to read the whole range.</summary>
+    /// <summary>
+    /// Measures the memory for sorting, for one time slice. Unless the query is in key order, that has to read the
+    /// whole range.
+    /// </summary>
     /// <param name="peakBytes">The most memory that sorting needs; 0 for key order.</param>
     /// <returns>False if the result is not known yet. The next call continues.</returns>
     public bool TryMeasureSorting(out long peakBytes)
     {
         bool isOver = !IsSorted || Scan(_measured.Scan ??= BeginScan(), (in KvItemSpan item) =>
-        {
-            long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
-            (_measured.Total, _measured.Largest) = (_measured.Total + bytes, Math.Max(_measured.Largest, bytes));
-            return true;
-        });
+            {
+                long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
+                (_measured.Total, _measured.Largest) = (_measured.Total + bytes, Math.Max(_measured.Largest, bytes));
+                return true;
+            });
         peakBytes = Math.Min(_measured.Total, _measured.Largest * MaxSortedItems);
         return isOver;
     }
 
     /// <summary>Passes the remaining items to a visitor.</summary>
-    /// <returns>True after the last item. False if the visitor declined an item; the next call begins with that item.</returns>
+    /// <returns>
+    /// True after the last item. False if the visitor declined an item; the next call begins with that item.
+    /// </returns>
     public bool Visit(ItemVisitor visitor)
     {
         while (!VisitSlice(visitor))
@@ -84,8 +99,10 @@ public sealed class RangeCursor
         return true;
     }
 
-    /// <summary>Like <see cref="Visit(ItemVisitor)"/>, but also returns false after one time slice. A filter or a sort can examine many keys for each item, so
-    /// the visitor cannot limit the work itself.</summary>
+    /// <summary>
+    /// Like <see cref="Visit(ItemVisitor)"/>, but also returns false after one time slice. A filter or a sort can
+    /// examine many keys for each item, so the visitor cannot limit the work itself.
+    /// </summary>
     public bool VisitSlice(ItemVisitor visitor)
     {
         IsSliceOver = false;
@@ -99,7 +116,7 @@ public sealed class RangeCursor
             return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
         }
 
-        for (Sort(_sorted ??= []); _isSortDone && _taken < _sorted.Count;)
+        for (Sort(_sorted ??= []); _isSortDone && _taken < _sorted.Count; )
         {
             (byte[] keyAndValue, int keyBytes, VersionMetadata stamp) = _sorted[_taken];
             _meter.Charge(1);
@@ -123,29 +140,37 @@ public sealed class RangeCursor
     /// <summary>Enumerates the remaining items. The items are copied lazily, about 64 KiB at a time.</summary>
     public IEnumerable<KvItem> Items() => Batches().SelectMany(batch => batch);
 
-    /// <summary>Like <see cref="Items"/>, but a batch also ends with the time slice, even if it is empty. A batch is valid until the next one.</summary>
+    /// <summary>
+    /// Like <see cref="Items"/>, but a batch also ends with the time slice, even if it is empty. A batch is valid until
+    /// the next one.
+    /// </summary>
     public IEnumerable<IReadOnlyList<KvItem>> Batches()
     {
         List<KvItem> batch = [];
         for (bool isOver = false; !isOver; batch.Clear())
         {
             long bytes = 0;
-            isOver = VisitSlice((in KvItemSpan item) =>
-            {
-                if (bytes >= 64 << 10)
+            isOver = VisitSlice(
+                (in KvItemSpan item) =>
                 {
-                    return false;
-                }
+                    if (bytes >= 64 << 10)
+                    {
+                        return false;
+                    }
 
-                bytes += SortedItemBytes + item.Length;
-                batch.Add(item.ToItem());
-                return true;
-            });
+                    bytes += SortedItemBytes + item.Length;
+                    batch.Add(item.ToItem());
+                    return true;
+                }
+            );
             yield return batch;
         }
     }
 
-    /// <summary>The size of the remaining items in a <see cref="KvResult"/>, in bytes. Counting stops beyond <paramref name="maxBytes"/>.</summary>
+    /// <summary>
+    /// The size of the remaining items in a <see cref="KvResult"/>, in bytes. Counting stops beyond
+    /// <paramref name="maxBytes"/>.
+    /// </summary>
     internal long MeasureResult(long maxBytes)
     {
         long bytes = 0;
@@ -158,9 +183,7 @@ public sealed class RangeCursor
     internal long MeasureSorting()
     {
         long bytes;
-        while (!TryMeasureSorting(out bytes))
-        {
-        }
+        while (!TryMeasureSorting(out bytes)) { }
 
         return bytes;
     }
@@ -171,7 +194,8 @@ public sealed class RangeCursor
         return IsSliceOver;
     }
 
-    private RangeScan BeginScan() => new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted) { Meter = _meter };
+    private RangeScan BeginScan() =>
+        new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted) { Meter = _meter };
 
     private bool Scan(RangeScan scan, ItemVisitor visitor)
     {
@@ -186,8 +210,8 @@ public sealed class RangeCursor
         return scan.IsOver;
     }
 
-    private bool Matches(in KvItemSpan item)
-        => Query.Created.Allow(item.CreateRevision) && Query.Modified.Allow(item.ModRevision);
+    private bool Matches(in KvItemSpan item) =>
+        Query.Created.Allow(item.CreateRevision) && Query.Modified.Allow(item.ModRevision);
 
     private bool Offer(in KvItemSpan item, ItemVisitor visitor)
     {
@@ -197,10 +221,13 @@ public sealed class RangeCursor
         return isTaken;
     }
 
-    private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != RangeSortOrder.Value ? item.WithoutValue() : item;
+    private KvItemSpan ToSort(in KvItemSpan item) =>
+        Query.KeysOnly && Query.Order != RangeSortOrder.Value ? item.WithoutValue() : item;
 
-    /// <summary>Continues to collect the first items in the query's order. One item more than the query's limit is kept, so that the caller can detect a
-    /// truncated result.</summary>
+    /// <summary>
+    /// Continues to collect the first items in the query's order. One item more than the query's limit is kept, so that
+    /// the caller can detect a truncated result.
+    /// </summary>
     private void Sort(List<(byte[], int, VersionMetadata)> items)
     {
         ItemVisitor collect = (in KvItemSpan item) =>
@@ -227,16 +254,23 @@ public sealed class RangeCursor
         }
     }
 
-    private int Compare((byte[] Bytes, int KeyBytes, VersionMetadata Stamp) left, (byte[] Bytes, int KeyBytes, VersionMetadata Stamp) right)
+    private int Compare(
+        (byte[] Bytes, int KeyBytes, VersionMetadata Stamp) left,
+        (byte[] Bytes, int KeyBytes, VersionMetadata Stamp) right
+    )
     {
         int order = Query.Order switch
         {
             RangeSortOrder.Version => left.Stamp.Version.CompareTo(right.Stamp.Version),
             RangeSortOrder.CreateRevision => left.Stamp.CreateRevision.CompareTo(right.Stamp.CreateRevision),
             RangeSortOrder.ModRevision => left.Stamp.ModRevision.CompareTo(right.Stamp.ModRevision),
-            RangeSortOrder.Value => left.Bytes.AsSpan(left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(right.KeyBytes)),
+            RangeSortOrder.Value => left
+                .Bytes.AsSpan(left.KeyBytes)
+                .SequenceCompareTo(right.Bytes.AsSpan(right.KeyBytes)),
             _ => throw new KvInvariantException("a decoded query has an unknown order"),
         };
-        return order == 0 ? left.Bytes.AsSpan(0, left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(0, right.KeyBytes)) : Query.IsDescending ? -order : order;
+        return order == 0 ? left.Bytes.AsSpan(0, left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(0, right.KeyBytes))
+            : Query.IsDescending ? -order
+            : order;
     }
 }

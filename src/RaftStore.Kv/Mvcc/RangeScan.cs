@@ -1,6 +1,9 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Scans a range at one point in history. The scan resumes at the right key even if the store has changed meanwhile. Not thread-safe.</summary>
+/// <summary>
+/// Scans a range at one point in history. The scan resumes at the right key even if the store has changed meanwhile.
+/// Not thread-safe.
+/// </summary>
 /// <param name="isReverse">True to start with the last key.</param>
 internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asOf, bool isReverse = false)
 {
@@ -20,15 +23,24 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     /// <summary>True once the scan has reached the end of the range.</summary>
     internal bool IsOver { get; private set; }
 
-    /// <summary>Is charged for each key that the scan examines. As of <see cref="ChangeId.Latest"/>, those are exactly the live keys.</summary>
+    /// <summary>
+    /// Is charged for each key that the scan examines. As of <see cref="ChangeId.Latest"/>, those are exactly the live
+    /// keys.
+    /// </summary>
     internal CostMeter? Meter { get; init; }
 
     /// <summary>The address of the version that the visitor is looking at.</summary>
     internal long VisitedAddress { get; private set; }
 
     /// <summary>Passes the next few keys to a visitor, under the read lock.</summary>
-    /// <param name="maxKeys">Maximum number of keys to examine, including keys that are skipped because they did not exist at the scanned revision.</param>
-    /// <returns>False if the visitor returned false for a key. The next call starts again with the key that the visitor declined.</returns>
+    /// <param name="maxKeys">
+    /// Maximum number of keys to examine, including keys that are skipped because they did not exist at the scanned
+    /// revision.
+    /// </param>
+    /// <returns>
+    /// False if the visitor returned false for a key. The next call starts again with the key that the visitor
+    /// declined.
+    /// </returns>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
@@ -44,7 +56,9 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
         scoped ReadOnlySpan<byte> lastKey = [];
         for (long bytes = 0; !IsOver && maxKeys > 0 && bytes < BatchBytes; maxKeys--)
         {
-            IndexCursor? live = isReverse ? position.Previous?.SkipDead(asOf, direction: -1) : position.SkipDead(asOf, direction: 1);
+            IndexCursor? live = isReverse
+                ? position.Previous?.SkipDead(asOf, direction: -1)
+                : position.SkipDead(asOf, direction: 1);
             if (live is not { } at)
             {
                 IsOver = true;
@@ -64,7 +78,9 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
             Meter?.Charge(1 + (key.Length >> 10));
             IndexCursor next = isReverse ? at : at.Next;
             VisitedAddress = slot.Address;
-            bool hasOthers = slot.State == VersionState.Superseded || (isReverse && at.Previous?.Slot.State == VersionState.Superseded);
+            bool hasOthers =
+                slot.State == VersionState.Superseded
+                || (isReverse && at.Previous?.Slot.State == VersionState.Superseded);
             if (hasOthers && FindVersion(at, key, out next) is { } then)
             {
                 VisitedAddress = then.Slot.Address;
@@ -86,7 +102,10 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
         return true;
     }
 
-    /// <summary>Finds a key's version at the scanned point in history, and the position from which the scan continues after that key.</summary>
+    /// <summary>
+    /// Finds a key's version at the scanned point in history, and the position from which the scan continues after that
+    /// key.
+    /// </summary>
     /// <returns>Null if the key has no version that old.</returns>
     private IndexCursor? FindVersion(IndexCursor at, ReadOnlySpan<byte> key, out IndexCursor next)
     {
@@ -97,7 +116,9 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     }
 
     private bool IsBeyondRange(ReadOnlySpan<byte> key) =>
-        isReverse ? key.SequenceCompareTo(range.Start.Span) < 0 : range.End is { } end && key.SequenceCompareTo(end.Span) >= 0;
+        isReverse
+            ? key.SequenceCompareTo(range.Start.Span) < 0
+            : range.End is { } end && key.SequenceCompareTo(end.Span) >= 0;
 
     private void SavePosition(IndexCursor position, ReadOnlySpan<byte> lastKey)
     {
@@ -124,6 +145,8 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
             return index.Seek(_lastKey.AsSpan(0, _lastKeyBytes), isReverse ? default : ChangeId.Latest).Normalized;
         }
 
-        return !isReverse ? index.Seek(range.Start.Span).Normalized : range.End is { } end ? index.Seek(end.Span) : index.End;
+        return !isReverse ? index.Seek(range.Start.Span).Normalized
+            : range.End is { } end ? index.Seek(end.Span)
+            : index.End;
     }
 }

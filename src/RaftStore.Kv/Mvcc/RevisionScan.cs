@@ -3,7 +3,9 @@ namespace RaftStore.Kv.Mvcc;
 /// <summary>Passes keys to a <see cref="DiffVisitor"/>, a few at a time.</summary>
 internal interface IChangeScan
 {
-    /// <summary>A batch ends early once the visited versions have this many bytes, because a visitor may compare their values.</summary>
+    /// <summary>
+    /// A batch ends early once the visited versions have this many bytes, because a visitor may compare their values.
+    /// </summary>
     const int BatchBytes = 256 << 10;
 
     /// <summary>True once all keys have been visited.</summary>
@@ -16,8 +18,11 @@ internal interface IChangeScan
     bool VisitBatch(DiffVisitor visitor, int maxKeys = VersionStore.ReadBatch);
 }
 
-/// <summary>Finds the keys of a range that one revision wrote, in the order of the writes. The visitor gets each key's version from before that revision, and
-/// its version at <paramref name="newer"/>. The cost follows the revision's size, whatever else has changed since. Not thread-safe.</summary>
+/// <summary>
+/// Finds the keys of a range that one revision wrote, in the order of the writes. The visitor gets each key's version
+/// from before that revision, and its version at <paramref name="newer"/>. The cost follows the revision's size,
+/// whatever else has changed since. Not thread-safe.
+/// </summary>
 /// <param name="revision">A revision whose predecessor is readable.</param>
 /// <param name="newer">A revision that the store has reached, at or after <paramref name="revision"/>.</param>
 internal sealed class RevisionScan(VersionStore store, KeyRange range, long revision, long newer) : IChangeScan
@@ -48,7 +53,8 @@ internal sealed class RevisionScan(VersionStore store, KeyRange range, long revi
             KeyVersion change = store.EventAt(start + _examined);
             bytes += change.Key.Length;
 
-            // A transaction of etcd's API can delete a key and put it again. The key is visited once, at its last change.
+            // A transaction of etcd's API can delete a key and put it again. The key is visited once, at its last
+            // change.
             if (!range.Contains(change.Key) || store.Find(change.Key, _after)!.Value.Address != change.Address)
             {
                 continue;

@@ -1,20 +1,29 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Keeps readers out while the apply thread changes the <see cref="VersionStore"/>. Readers and the writer hold the lock for at most about 100
-/// microseconds, unless they copy a large value.</summary>
-/// <remarks>While there is no writer, a reader only counts itself in its processor's stripe, like a reader of Linux's <c>percpu_rw_semaphore</c>. Each side
-/// announces itself with a full fence before it looks for the other, so at least one of them sees the other.</remarks>
+/// <summary>
+/// Keeps readers out while the apply thread changes the <see cref="VersionStore"/>. Readers and the writer hold the
+/// lock for at most about 100 microseconds, unless they copy a large value.
+/// </summary>
+/// <remarks>
+/// While there is no writer, a reader only counts itself in its processor's stripe, like a reader of Linux's
+/// <c>percpu_rw_semaphore</c>. Each side announces itself with a full fence before it looks for the other, so at least
+/// one of them sees the other.
+/// </remarks>
 #pragma warning disable CA1001 // Readers may outlive their store's owner. The lock's wait handles are finalized.
 internal sealed class StoreLock
 #pragma warning restore CA1001
 {
-    /// <summary>The lock favors the writer. After this many acquisitions in a row, the writer lets waiting readers go first.</summary>
+    /// <summary>
+    /// The lock favors the writer. After this many acquisitions in a row, the writer lets waiting readers go first.
+    /// </summary>
     private const int MaxWriterTurns = 16;
 
     /// <summary>Maximum number of times that the writer yields to waiting readers.</summary>
     private const int MaxYields = 20;
 
-    /// <summary>The distance between two counters in <see cref="_readers"/>: 128 bytes, which is the longest cache line.</summary>
+    /// <summary>
+    /// The distance between two counters in <see cref="_readers"/>: 128 bytes, which is the longest cache line.
+    /// </summary>
     private const int Stride = 32;
 
     // A scope holds one of these, or else the position of a counter.

@@ -3,13 +3,19 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>A B+tree of all versions, ordered by key and then by <see cref="ChangeId"/>, with counts in its nodes. The tree is updated in place. Not
-/// thread-safe.</summary>
-/// <remarks>A version takes twelve bytes in the index; its key stays in the arena. Only the root may be an empty leaf.</remarks>
+/// <summary>
+/// A B+tree of all versions, ordered by key and then by <see cref="ChangeId"/>, with counts in its nodes. The tree is
+/// updated in place. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// A version takes twelve bytes in the index; its key stays in the arena. Only the root may be an empty leaf.
+/// </remarks>
 internal sealed class VersionIndex(Arena arena)
 {
-    /// <summary>A node with fewer entries than this is merged with a neighbour. The merge happens only if the merged node would still have this many free
-    /// slots.</summary>
+    /// <summary>
+    /// A node with fewer entries than this is merged with a neighbour. The merge happens only if the merged node would
+    /// still have this many free slots.
+    /// </summary>
     private const int MinCount = IndexNode.Capacity / 4;
 
     /// <summary>How many slots are tried one by one before a search from the root.</summary>
@@ -37,8 +43,10 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
-    /// <summary>Finds the position of the first version that sorts after this key and <c>id</c>. The returned cursor may point just past the last slot of a
-    /// leaf.</summary>
+    /// <summary>
+    /// Finds the position of the first version that sorts after this key and <c>id</c>. The returned cursor may point
+    /// just past the last slot of a leaf.
+    /// </summary>
     /// <param name="id">To find the position before the key's oldest version, omit this argument.</param>
     internal IndexCursor Seek(ReadOnlySpan<byte> key, ChangeId id = default)
     {
@@ -51,8 +59,11 @@ internal sealed class VersionIndex(Arena arena)
         return SeekIn((LeafNode)node, key, id);
     }
 
-    /// <summary>Finds the leaf into which each key's next version would be inserted. The searches for all keys descend in lockstep, so that their cache misses
-    /// overlap (Chen and others, "Improving hash join performance through prefetching", ICDE 2004).</summary>
+    /// <summary>
+    /// Finds the leaf into which each key's next version would be inserted. The searches for all keys descend in
+    /// lockstep, so that their cache misses overlap (Chen and others, "Improving hash join performance through
+    /// prefetching", ICDE 2004).
+    /// </summary>
     internal IndexNode[] FindLeaves(ReadOnlyMemory<byte>[] keys)
     {
         IndexNode[] nodes = new IndexNode[keys.Length];
@@ -86,8 +97,10 @@ internal sealed class VersionIndex(Arena arena)
         return new IndexCursor(leaf, low);
     }
 
-    /// <summary>A faster <see cref="Seek"/> for a target that is at or shortly after <paramref name="from"/>. Both the starting cursor and the returned cursor
-    /// must point at a slot, or at the end of the whole index.</summary>
+    /// <summary>
+    /// A faster <see cref="Seek"/> for a target that is at or shortly after <paramref name="from"/>. Both the starting
+    /// cursor and the returned cursor must point at a slot, or at the end of the whole index.
+    /// </summary>
     internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
     {
         for (int i = 0; i < NearSlots; i++, from = from.Next)
@@ -101,8 +114,10 @@ internal sealed class VersionIndex(Arena arena)
         return Seek(key, id).Normalized;
     }
 
-    /// <summary>Finds a key's newest version at a point in history. The slots' states tell where the key's versions end, so no key is compared unless there
-    /// are many.</summary>
+    /// <summary>
+    /// Finds a key's newest version at a point in history. The slots' states tell where the key's versions end, so no
+    /// key is compared unless there are many.
+    /// </summary>
     /// <param name="from">A slot of the key; earlier ones are ignored.</param>
     /// <returns>Null if that slot is too new already.</returns>
     internal IndexCursor? FindVersion(IndexCursor from, ReadOnlySpan<byte> key, ChangeId asOf)
@@ -131,7 +146,8 @@ internal sealed class VersionIndex(Arena arena)
     internal void PrefetchAfter(IndexCursor at)
     {
         int ahead = at.Position + PrefetchSlots;
-        (LeafNode? leaf, int position) = ahead < at.Leaf.Count ? (at.Leaf, ahead) : (at.Leaf.Next, ahead - at.Leaf.Count);
+        (LeafNode? leaf, int position) =
+            ahead < at.Leaf.Count ? (at.Leaf, ahead) : (at.Leaf.Next, ahead - at.Leaf.Count);
         if (position < leaf?.Count)
         {
             arena.Prefetch(leaf.Slots[position].Address);
@@ -154,7 +170,9 @@ internal sealed class VersionIndex(Arena arena)
     }
 
     /// <summary>Changes a slot. Cursors stay valid.</summary>
-    /// <param name="revision">If the slot is being marked as superseded, the revision that superseded it; otherwise 0.</param>
+    /// <param name="revision">
+    /// If the slot is being marked as superseded, the revision that superseded it; otherwise 0.
+    /// </param>
     internal static void Replace(IndexCursor at, IndexSlot slot, long revision = 0)
     {
         AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);
@@ -194,7 +212,8 @@ internal sealed class VersionIndex(Arena arena)
         {
             int middle = (low + high) >> 1;
             int order = separators[middle].Key.AsSpan().SequenceCompareTo(key);
-            (low, high) = order > 0 || (order == 0 && separators[middle].Id.IsAfter(id)) ? (low, middle) : (middle + 1, high);
+            (low, high) =
+                order > 0 || (order == 0 && separators[middle].Id.IsAfter(id)) ? (low, middle) : (middle + 1, high);
         }
 
         return low;
@@ -214,11 +233,14 @@ internal sealed class VersionIndex(Arena arena)
     private bool IsAfter(IndexSlot slot, ReadOnlySpan<byte> key, ChangeId id)
     {
         int order = KeyVersion.KeyAt(arena, slot.Address).SequenceCompareTo(key);
-        return order > 0 || (order == 0 && id.Revision != long.MaxValue && KeyVersion.IdAt(arena, slot.Address).IsAfter(id));
+        return order > 0
+            || (order == 0 && id.Revision != long.MaxValue && KeyVersion.IdAt(arena, slot.Address).IsAfter(id));
     }
 
-    private ReadOnlySpan<byte> KeyAt(IndexNode node, int position)
-        => node is LeafNode leaf ? KeyVersion.KeyAt(arena, leaf.Slots[position].Address) : ((InnerNode)node).Separators[position].Key;
+    private ReadOnlySpan<byte> KeyAt(IndexNode node, int position) =>
+        node is LeafNode leaf
+            ? KeyVersion.KeyAt(arena, leaf.Slots[position].Address)
+            : ((InnerNode)node).Separators[position].Key;
 
     /// <summary>Abbreviates the key of a new slot or separator.</summary>
     private void AddHead(IndexNode node, int position)
@@ -241,7 +263,12 @@ internal sealed class VersionIndex(Arena arena)
 
     private void Split(LeafNode left, int position)
     {
-        LeafNode right = new() { Previous = left, Next = left.Next, LastRevision = left.LastRevision };
+        LeafNode right = new()
+        {
+            Previous = left,
+            Next = left.Next,
+            LastRevision = left.LastRevision,
+        };
         left.Next?.Previous = right;
         left.Next = right;
         _leaves++;
@@ -258,7 +285,13 @@ internal sealed class VersionIndex(Arena arena)
 
         KeyVersion first = new(arena, right.Slots[0].Address);
         int common = KeyVersion.KeyAt(arena, left.Slots[^1].Address).CommonPrefixLength(first.Key);
-        AddSibling(left, right, common < first.Key.Length ? (first.Key[..(common + 1)].ToArray(), default) : (first.Key.ToArray(), first.Stamp.Id));
+        AddSibling(
+            left,
+            right,
+            common < first.Key.Length
+                ? (first.Key[..(common + 1)].ToArray(), default)
+                : (first.Key.ToArray(), first.Stamp.Id)
+        );
     }
 
     private void AddSibling(IndexNode left, IndexNode right, (byte[], ChangeId) separator)
@@ -294,8 +327,11 @@ internal sealed class VersionIndex(Arena arena)
     /// <summary>Merges the child at a position with the next one, if both exist and are sparse.</summary>
     private bool TryMerge(InnerNode parent, int position)
     {
-        if (position < 0 || position + 1 >= parent.Count
-            || parent.Children[position].Count + parent.Children[position + 1].Count > IndexNode.Capacity - MinCount)
+        if (
+            position < 0
+            || position + 1 >= parent.Count
+            || parent.Children[position].Count + parent.Children[position + 1].Count > IndexNode.Capacity - MinCount
+        )
         {
             return false;
         }

@@ -3,7 +3,9 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>A key's newest version, and the position for its next version. The result is valid until the store changes.</summary>
+/// <summary>
+/// A key's newest version, and the position for its next version. The result is valid until the store changes.
+/// </summary>
 /// <param name="After">The position after the key's versions.</param>
 /// <param name="Newest">The key's newest version in memory, which may be a tombstone; null if there is none.</param>
 internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? Newest)
@@ -15,10 +17,14 @@ internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? N
     internal KeyVersion? Live => IsLive ? Newest : null;
 }
 
-/// <summary>The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).</summary>
-/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under <see cref="EnterRead"/>, and skip newer
-/// versions. The memory layout is not replicated, and may differ between nodes. Dropped versions leave the replicated state, but stay in memory until they are
-/// reclaimed.</remarks>
+/// <summary>
+/// The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).
+/// </summary>
+/// <remarks>
+/// One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under
+/// <see cref="EnterRead"/>, and skip newer versions. The memory layout is not replicated, and may differ between nodes.
+/// Dropped versions leave the replicated state, but stay in memory until they are reclaimed.
+/// </remarks>
 internal sealed class VersionStore : IDisposable
 {
     /// <summary>How many keys or events a reader examines before it releases the lock.</summary>
@@ -59,8 +65,10 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The approximate resident memory, in bytes.</summary>
     internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
 
-    /// <summary>The part of <c>MemoryBytes</c> that is free space in partly used segments. Threads other than the apply thread may read an inexact
-    /// value.</summary>
+    /// <summary>
+    /// The part of <c>MemoryBytes</c> that is free space in partly used segments. Threads other than the apply thread
+    /// may read an inexact value.
+    /// </summary>
     internal long FreedBytes => Math.Max(0, _arena.UsedBytes - _arena.LiveBytes);
 
     /// <summary>The version at an address.</summary>
@@ -91,47 +99,75 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Looks up a key before a write.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="likelyLeaf">The leaf that probably holds the key. The hint may be any B+tree node, even one that has been removed from the tree; see
-    /// <see cref="VersionIndex.FindLeaves"/>.</param>
+    /// <param name="likelyLeaf">
+    /// The leaf that probably holds the key. The hint may be any B+tree node, even one that has been removed from the
+    /// tree; see <see cref="VersionIndex.FindLeaves"/>.
+    /// </param>
     internal KeyLookupResult Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
         // The likelyLeaf hint may be wrong. Trust the hint only if the key sorts between two slots of that leaf.
-        IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
-            ? inside : Index.Seek(key, ChangeId.Latest);
+        IndexCursor after =
+            likelyLeaf is LeafNode { Count: > 1 } leaf
+            && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
+                ? inside
+                : Index.Seek(key, ChangeId.Latest);
         return new KeyLookupResult(after, VersionBefore(after, key));
     }
 
-    /// <summary>The key's newest version at the given point in history; null if there was none. The version may be a tombstone.</summary>
+    /// <summary>
+    /// The key's newest version at the given point in history; null if there was none. The version may be a tombstone.
+    /// </summary>
     internal KeyVersion? Find(ReadOnlySpan<byte> key, ChangeId asOf) => VersionBefore(Index.Seek(key, asOf), key);
 
     /// <summary>The version that an event replaced or deleted; null if the event created the key.</summary>
-    internal KeyVersion? FindReplaced(ReadOnlySpan<byte> key, in VersionMetadata stamp)
-        => stamp.Version == 1 ? null : Find(key, stamp.Id with { Ordinal = stamp.Ordinal - 1 });
+    internal KeyVersion? FindReplaced(ReadOnlySpan<byte> key, in VersionMetadata stamp) =>
+        stamp.Version == 1 ? null : Find(key, stamp.Id with { Ordinal = stamp.Ordinal - 1 });
 
     /// <summary>True if the version's key has no later one. Only the writer may call this.</summary>
     internal bool IsNewest(in KeyVersion version) => SlotOf(version).Slot.State != VersionState.Superseded;
 
     /// <summary>Adds a key's next version.</summary>
     /// <param name="was">The result of <c>Find</c> for the key.</param>
-    /// <param name="stamp">The new version's metadata, whose change id must be after that of the key's newest version. To append a tombstone, the key must
-    /// currently exist. A tombstone ignores the <paramref name="key"/> and <paramref name="value"/> arguments.</param>
-    /// <param name="isEvent">True to add the version to the event log. Pass false for a snapshot's versions that were written at or before the dropped
-    /// revision.</param>
+    /// <param name="stamp">The new version's metadata, whose change id must be after that of the key's newest version.
+    /// To append a tombstone, the key must currently exist. A tombstone ignores the <paramref name="key"/> and
+    /// <paramref name="value"/> arguments.</param>
+    /// <param name="isEvent">
+    /// True to add the version to the event log. Pass false for a snapshot's versions that were written at or before
+    /// the dropped revision.
+    /// </param>
     /// <param name="isCompressed">True if the value already has the format of <see cref="ValueCompression"/>.</param>
     internal KeyVersion Append(
-        in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true, bool isCompressed = false)
+        in KeyLookupResult was,
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        in VersionMetadata stamp,
+        bool isEvent = true,
+        bool isCompressed = false
+    )
     {
         KeyVersion older = was.Newest.GetValueOrDefault();
-        KvInvariant.Check(was.Newest is null || stamp.Id.IsAfter(older.Stamp.Id), "a key was written twice by one change");
+        KvInvariant.Check(
+            was.Newest is null || stamp.Id.IsAfter(older.Stamp.Id),
+            "a key was written twice by one change"
+        );
         KvInvariant.Check(!stamp.IsTombstone || older.Version > 0, "a key that does not exist was deleted");
         KeyVersion version = stamp.IsTombstone
-            ? KeyVersion.CreateTombstone(_arena, older.Address, stamp) : KeyVersion.Create(_arena, key, value, stamp, isCompressed);
+            ? KeyVersion.CreateTombstone(_arena, older.Address, stamp)
+            : KeyVersion.Create(_arena, key, value, stamp, isCompressed);
         if (was.Newest is not null)
         {
-            VersionIndex.Replace(was.After.Previous!.Value, new IndexSlot(older.Address, VersionState.Superseded), stamp.ModRevision);
+            VersionIndex.Replace(
+                was.After.Previous!.Value,
+                new IndexSlot(older.Address, VersionState.Superseded),
+                stamp.ModRevision
+            );
         }
 
-        Index.Insert(was.After, new IndexSlot(version.Address, stamp.IsTombstone ? VersionState.Deleted : VersionState.Live), stamp.ModRevision);
+        Index.Insert(
+            was.After,
+            new IndexSlot(version.Address, stamp.IsTombstone ? VersionState.Deleted : VersionState.Live),
+            stamp.ModRevision
+        );
         if (isEvent)
         {
             Events.Append(version.Address);
@@ -141,18 +177,21 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after the given change.</summary>
-    /// <param name="key">Among events with the same <paramref name="id"/>, the search returns the first whose key is greater than this key. Pass an empty key
-    /// to skip all events with the given id.</param>
+    /// <param name="key">Among events with the same <paramref name="id"/>, the search returns the first whose key is
+    /// greater than this key. Pass an empty key to skip all events with the given id.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
-        for (long high = Events.End; low < high;)
+        for (long high = Events.End; low < high; )
         {
             // Watches look for one of the latest events, so the first probe is near the end.
             long middle = Math.Max((low + high) >> 1, high == Events.End ? high - RecentEvents : low);
             KeyVersion found = EventAt(middle);
             int order = found.Stamp.Id.CompareTo(id);
-            (low, high) = order > 0 || (order == 0 && !key.IsEmpty && found.Key.SequenceCompareTo(key) > 0) ? (low, middle) : (middle + 1, high);
+            (low, high) =
+                order > 0 || (order == 0 && !key.IsEmpty && found.Key.SequenceCompareTo(key) > 0)
+                    ? (low, middle)
+                    : (middle + 1, high);
         }
 
         return low;
@@ -175,7 +214,9 @@ internal sealed class VersionStore : IDisposable
         return end.Rank().LiveKeys - Index.Seek(range.Start.Span).Rank().LiveKeys;
     }
 
-    /// <summary>Finishes loading a snapshot. The loader appended the events in key order, so this method sorts them by revision.</summary>
+    /// <summary>
+    /// Finishes loading a snapshot. The loader appended the events in key order, so this method sorts them by revision.
+    /// </summary>
     /// <param name="droppedRevision">History begins after this revision.</param>
     internal void EndLoading(long droppedRevision)
     {
@@ -191,7 +232,9 @@ internal sealed class VersionStore : IDisposable
         for (int i = 0; i < events.Length; i++)
         {
             KeyVersion version = EventAt(i);
-            events[i] = ((((UInt128)version.ModRevision << 32) | (uint)version.Stamp.Ordinal) << AddressBits) | (ulong)version.Address;
+            events[i] =
+                ((((UInt128)version.ModRevision << 32) | (uint)version.Stamp.Ordinal) << AddressBits)
+                | (ulong)version.Address;
         }
 
         events.Sort();
@@ -202,9 +245,13 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>True if the event log has an event that is older than the given revision.</summary>
-    internal bool HasEventsBefore(long revision) => Events.Start < Events.End && IdAt(Events[Events.Start]).Revision < revision;
+    internal bool HasEventsBefore(long revision) =>
+        Events.Start < Events.End && IdAt(Events[Events.Start]).Revision < revision;
 
-    /// <summary>Removes the oldest event, and frees the version that it replaced. If the event is a deletion, its tombstone is freed too.</summary>
+    /// <summary>
+    /// Removes the oldest event, and frees the version that it replaced. If the event is a deletion, its tombstone is
+    /// freed too.
+    /// </summary>
     internal void ReclaimOldestEvent()
     {
         KeyVersion oldest = EventAt(Events.Start);
@@ -225,12 +272,15 @@ internal sealed class VersionStore : IDisposable
     /// <inheritdoc cref="Arena.IsFragmented"/>
     internal bool IsFragmented(int divisor) => _arena.IsFragmented(divisor);
 
-    /// <summary>Moves one version out of a sparse segment. Call this method only while <see cref="IsFragmented"/> is true.</summary>
+    /// <summary>
+    /// Moves one version out of a sparse segment. Call this method only while <see cref="IsFragmented"/> is true.
+    /// </summary>
     internal void MoveOneVersion()
     {
         KeyVersion version = this[_arena.NextToMove()];
         IndexCursor at = SlotOf(version);
-        long position = version.ModRevision < ReclaimedRevision ? -1 : FindEventAfter(version.Stamp.Id, version.Key) - 1;
+        long position =
+            version.ModRevision < ReclaimedRevision ? -1 : FindEventAfter(version.Stamp.Id, version.Key) - 1;
         long address = _arena.Move(version.Address);
         VersionIndex.Replace(at, new IndexSlot(address, at.Slot.State));
         if (position >= Events.Start && Events[position] == version.Address)
@@ -255,9 +305,12 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The version before a position, if it belongs to the given key; otherwise null.</summary>
-    internal KeyVersion? VersionBefore(IndexCursor position, ReadOnlySpan<byte> key)
-        => position.Previous is { } at && at.Leaf.Heads.MayEqual(at.Position, key) && KeyVersion.KeyAt(_arena, at.Slot.Address).SequenceEqual(key)
-            ? this[at.Slot.Address] : null;
+    internal KeyVersion? VersionBefore(IndexCursor position, ReadOnlySpan<byte> key) =>
+        position.Previous is { } at
+        && at.Leaf.Heads.MayEqual(at.Position, key)
+        && KeyVersion.KeyAt(_arena, at.Slot.Address).SequenceEqual(key)
+            ? this[at.Slot.Address]
+            : null;
 
     /// <summary>The keys of a range delete are dropped in their order, so a slot is often near the last one.</summary>
     private IndexCursor SlotOf(in KeyVersion version)
@@ -274,7 +327,10 @@ internal sealed class VersionStore : IDisposable
         }
 
         IndexCursor? at = Index.Seek(version.Key, version.Stamp.Id).Previous;
-        KvInvariant.Check(at?.Slot.Address == version.Address, "the arena holds a version that the index does not hold");
+        KvInvariant.Check(
+            at?.Slot.Address == version.Address,
+            "the arena holds a version that the index does not hold"
+        );
         _lastSlot = at!.Value;
         return _lastSlot;
     }

@@ -8,12 +8,18 @@ namespace RaftStore.Kv.Reads;
 /// <returns>False to stop before this change.</returns>
 public delegate bool ChangeVisitor(in KvChangeSpan change);
 
-/// <summary>One change of a key. This struct points into the store's memory, and is valid only until the <see cref="ChangeVisitor"/> returns.</summary>
+/// <summary>
+/// One change of a key. This struct points into the store's memory, and is valid only until the
+/// <see cref="ChangeVisitor"/> returns.
+/// </summary>
 public readonly ref struct KvChangeSpan
 {
     private readonly VersionStore _store;
 
-    /// <summary>The work done under the read lock so far. Previous items count too, because a short delete can have a long previous value.</summary>
+    /// <summary>
+    /// The work done under the read lock so far. Previous items count too, because a short delete can have a long
+    /// previous value.
+    /// </summary>
     private readonly ref int _batchCost;
 
     internal KvChangeSpan(VersionStore store, KvItemSpan item, ref int batchCost)
@@ -26,8 +32,12 @@ public readonly ref struct KvChangeSpan
     /// <summary>The new version.</summary>
     public KvItemSpan Item { get; }
 
-    /// <summary>Looks up the key's item as it was before this change's revision, like etcd's <c>prev_kv</c>. O(log n).</summary>
-    /// <returns>False if there is no previous item: this change created the key, or the key did not exist one revision earlier.</returns>
+    /// <summary>
+    /// Looks up the key's item as it was before this change's revision, like etcd's <c>prev_kv</c>. O(log n).
+    /// </summary>
+    /// <returns>
+    /// False if there is no previous item: this change created the key, or the key did not exist one revision earlier.
+    /// </returns>
     public bool TryGetPrevious(out KvItemSpan previous)
     {
         KeyVersion? found = Item.Version == 1 ? null : _store.Find(Item.Key, ChangeId.EndOf(Item.ModRevision - 1));
@@ -37,11 +47,16 @@ public readonly ref struct KvChangeSpan
     }
 }
 
-/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. The reader pins its versions in memory until it is disposed. The reader returns
-/// copies. Not thread-safe.</summary>
-/// <remarks>A reader that pins compacted versions expires when their memory is needed (<see cref="ReaderKind"/>). An expired reader throws
-/// <see cref="RevisionCompactedException"/>, and never returns wrong data. The methods throw <see cref="Auth.AccessDeniedException"/> for keys that the view's
-/// account may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
+/// <summary>
+/// A read scope: the keys and history of one <see cref="KvView"/>. The reader pins its versions in memory until it is
+/// disposed. The reader returns copies. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// A reader that pins compacted versions expires when their memory is needed (<see cref="ReaderKind"/>). An expired
+/// reader throws <see cref="RevisionCompactedException"/>, and never returns wrong data. The methods throw
+/// <see cref="Auth.AccessDeniedException"/> for keys that the view's account may not read, and
+/// <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.
+/// </remarks>
 public sealed class KvReader : IDisposable
 {
     private readonly LinkedListNode<KvReader> _registration;
@@ -63,13 +78,17 @@ public sealed class KvReader : IDisposable
     /// <summary>The state that this reader reads.</summary>
     public KvView View { get; private set; }
 
-    /// <summary>The oldest revision whose changes this reader can list. This revision does not change while the reader is open.</summary>
+    /// <summary>
+    /// The oldest revision whose changes this reader can list. This revision does not change while the reader is open.
+    /// </summary>
     public long FirstChange { get; }
 
     /// <summary>Decides how long this reader may pin compacted versions.</summary>
     public ReaderKind Kind { get; }
 
-    /// <summary>True if this reader pinned memory that was needed at the last check. It has until the next check to finish.</summary>
+    /// <summary>
+    /// True if this reader pinned memory that was needed at the last check. It has until the next check to finish.
+    /// </summary>
     internal bool IsMarkedForExpiry { get; set; }
 
     internal ReaderRegistry.Stripe Stripe { get; }
@@ -81,34 +100,56 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Finds the version of a key that was newest at a revision.</summary>
     /// <returns>False if the key did not exist at the given revision.</returns>
-    public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) => TryGet(key, revision, int.MaxValue, out item, out _, out _);
+    public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) =>
+        TryGet(key, revision, int.MaxValue, out item, out _, out _);
 
     /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out KvItem)"/>
-    /// <param name="maxValueBytes">If the key's value is longer than this, the item is returned without its value.</param>
+    /// <param name="maxValueBytes">
+    /// If the key's value is longer than this, the item is returned without its value.
+    /// </param>
     /// <param name="valueBytes">The value's length, even if the value is left out.</param>
     /// <param name="attribution">When the version was written, and by whom.</param>
-    public bool TryGet(ReadOnlySpan<byte> key, long revision, int maxValueBytes, out KvItem item, out int valueBytes, out Attribution attribution)
+    public bool TryGet(
+        ReadOnlySpan<byte> key,
+        long revision,
+        int maxValueBytes,
+        out KvItem item,
+        out int valueBytes,
+        out Attribution attribution
+    )
     {
         using StoreLock.LockScope scope = Enter(key, revision);
-        KvItemSpan found = Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: false } version ? version.AsSpan() : default;
+        KvItemSpan found = Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: false } version
+            ? version.AsSpan()
+            : default;
         valueBytes = found.ValueLength;
         attribution = found.Stamp.Attribution;
         item = found.Version == 0 ? default : (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
         return found.Version > 0;
     }
 
-    /// <summary>Returns the revision that deleted a key, if the key no longer exists at <paramref name="revision"/>. To get a deleted key's last value, read
-    /// the key at the returned revision minus 1.</summary>
-    /// <returns>0 if the key exists at that revision, never existed, or was deleted at or before the compacted revision.</returns>
+    /// <summary>
+    /// Returns the revision that deleted a key, if the key no longer exists at <paramref name="revision"/>. To get a
+    /// deleted key's last value, read the key at the returned revision minus 1.
+    /// </summary>
+    /// <returns>
+    /// 0 if the key exists at that revision, never existed, or was deleted at or before the compacted revision.
+    /// </returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
         using StoreLock.LockScope scope = Enter(key, revision);
-        return Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: true } end && end.ModRevision > View.CompactedRevision ? end.ModRevision : 0;
+        return
+            Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: true } end
+            && end.ModRevision > View.CompactedRevision
+            ? end.ModRevision
+            : 0;
     }
 
     /// <summary>Begins to read a range. The cursor must not be used once this reader is disposed.</summary>
-    /// <param name="query">The query to run. A query from <see cref="KvResult.Deferred"/> can read even a compacted revision, if the versions are still in
-    /// memory.</param>
+    /// <param name="query">
+    /// The query to run. A query from <see cref="KvResult.Deferred"/> can read even a compacted revision, if the
+    /// versions are still in memory.
+    /// </param>
     public RangeCursor Read(RangeQuery query)
     {
         View.Demand(query.Range);
@@ -142,8 +183,10 @@ public sealed class KvReader : IDisposable
             : throw new ArgumentException("The transaction may write.", nameof(transaction));
     }
 
-    /// <summary>The keys that a range has in the store's latest state, which may be newer than the view; 0 if the store is disposed. Takes O(log n), and
-    /// checks no permission.</summary>
+    /// <summary>
+    /// The keys that a range has in the store's latest state, which may be newer than the view; 0 if the store is
+    /// disposed. Takes O(log n), and checks no permission.
+    /// </summary>
     public long CountLatest(KeyRange range)
     {
         using StoreLock.LockScope scope = Store.Lock.Read();
@@ -151,14 +194,18 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
-    /// <param name="revision">The revision after which to start. The starting revision must be at least <c>FirstChange - 1</c>, and at most the view's
-    /// revision.</param>
-    /// <param name="afterBatch">Called without the store's lock after each batch of about 256 changes or 256 KiB. The visitor runs under the lock, so any work
-    /// beyond copying belongs here.</param>
+    /// <param name="revision">
+    /// The revision after which to start. The starting revision must be at least <c>FirstChange - 1</c>, and at most
+    /// the view's revision.
+    /// </param>
+    /// <param name="afterBatch">
+    /// Called without the store's lock after each batch of about 256 changes or 256 KiB. The visitor runs under the
+    /// lock, so any work beyond copying belongs here.
+    /// </param>
     /// <returns>False if the visitor stopped.</returns>
     public bool VisitChanges(long revision, ChangeVisitor visitor, Action? afterBatch = null)
     {
-        for ((long position, long end) = (FindFirstChange(revision), View.ChangeCount); position < end;)
+        for ((long position, long end) = (FindFirstChange(revision), View.ChangeCount); position < end; )
         {
             using (Store.EnterRead(ChangeId.EndOf(revision)))
             {
@@ -179,13 +226,23 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
-    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes made after
-    /// <paramref name="revision"/>. The new reader cannot list changes older than this reader's <see cref="FirstChange"/>.</summary>
+    /// <summary>
+    /// Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes
+    /// made after <paramref name="revision"/>. The new reader cannot list changes older than this reader's
+    /// <see cref="FirstChange"/>.
+    /// </summary>
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1), Stripe);
 
-    /// <summary>Writes the whole state with its history, without checking permissions. The order of the output depends only on the state.</summary>
-    /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
-    /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
+    /// <summary>
+    /// Writes the whole state with its history, without checking permissions. The order of the output depends only on
+    /// the state.
+    /// </summary>
+    /// <param name="progress">
+    /// Called from time to time with the bytes written so far, so that the caller can limit the rate.
+    /// </param>
+    /// <exception cref="KvInvariantException">
+    /// The state in memory does not match its hash; the written bytes are useless.
+    /// </exception>
     public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)
     {
         foreach (long writtenBytes in WriteSnapshotInSteps(target))
@@ -194,10 +251,16 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Like <see cref="WriteSnapshot"/>, but writes compressed values as they are in memory. Such a snapshot is smaller and loads faster,
-    /// but its bytes may differ between builds.</summary>
-    /// <param name="progress">Called from time to time with the bytes written so far, and with their number if no value were compressed.</param>
-    /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
+    /// <summary>
+    /// Like <see cref="WriteSnapshot"/>, but writes compressed values as they are in memory. Such a snapshot is smaller
+    /// and loads faster, but its bytes may differ between builds.
+    /// </summary>
+    /// <param name="progress">
+    /// Called from time to time with the bytes written so far, and with their number if no value were compressed.
+    /// </param>
+    /// <exception cref="KvInvariantException">
+    /// The state in memory does not match its hash; the written bytes are useless.
+    /// </exception>
     public void WriteCompressedSnapshot(IBufferWriter<byte> target, Action<long, long>? progress = null)
     {
         SnapshotWriter writer = new(Store, View.Summary, target, keepsCompression: true);
@@ -207,12 +270,16 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Writes the snapshot lazily, about 64 KiB per enumeration step, so that the caller can wait for the receiver between steps. Each step yields the
-    /// total number of bytes written so far.</summary>
-    /// <exception cref="KvInvariantException">The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. A hash mismatch is detected
-    /// before the snapshot is complete.</exception>
-    public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target)
-        => new SnapshotWriter(Store, View.Summary, target, keepsCompression: false).Steps();
+    /// <summary>
+    /// Writes the snapshot lazily, about 64 KiB per enumeration step, so that the caller can wait for the receiver
+    /// between steps. Each step yields the total number of bytes written so far.
+    /// </summary>
+    /// <exception cref="KvInvariantException">
+    /// The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. A hash mismatch is detected
+    /// before the snapshot is complete.
+    /// </exception>
+    public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) =>
+        new SnapshotWriter(Store, View.Summary, target, keepsCompression: false).Steps();
 
     /// <summary>Ends the scope. Thread-safe and idempotent.</summary>
     public void Dispose()
@@ -242,8 +309,10 @@ public sealed class KvReader : IDisposable
     {
         if (View.ReadabilityOf(revision) != RevisionAvailability.Readable)
         {
-            throw new ArgumentOutOfRangeException(nameof(revision),
-                $"Revision {revision} cannot be read: only {View.CompactedRevision} to {View.Revision} can.");
+            throw new ArgumentOutOfRangeException(
+                nameof(revision),
+                $"Revision {revision} cannot be read: only {View.CompactedRevision} to {View.Revision} can."
+            );
         }
     }
 }

@@ -6,8 +6,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Reads;
 
-/// <summary>The store as of one applied index: its revisions, totals and tables. A view is immutable, and any thread may keep it indefinitely. A view pins no
-/// key or value in memory. Keys and values are read through a <see cref="KvReader"/>.</summary>
+/// <summary>
+/// The store as of one applied index: its revisions, totals and tables. A view is immutable, and any thread may keep it
+/// indefinitely. A view pins no key or value in memory. Keys and values are read through a <see cref="KvReader"/>.
+/// </summary>
 public sealed class KvView
 {
     internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes, TableChangeLog tableChanges)
@@ -42,16 +44,24 @@ public sealed class KvView
     /// <summary>True if the store has ever been compacted, even at revision 0.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
-    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. If the changes made at the compacted
-    /// revision were discarded, watches can start only one revision later. A node discards the changes made at the compacted revision if keeping the values
-    /// that they overwrote would take many megabytes. Loading a snapshot also discards the changes of the snapshot's compacted revision.</summary>
+    /// <summary>
+    /// The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. If
+    /// the changes made at the compacted revision were discarded, watches can start only one revision later. A node
+    /// discards the changes made at the compacted revision if keeping the values that they overwrote would take many
+    /// megabytes. Loading a snapshot also discards the changes of the snapshot's compacted revision.
+    /// </summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
-    /// <summary>The oldest revision whose changes are still in memory for this view. This revision may be older than <see cref="WatchableRevision"/>, because
-    /// compacted changes are dropped gradually.</summary>
+    /// <summary>
+    /// The oldest revision whose changes are still in memory for this view. This revision may be older than
+    /// <see cref="WatchableRevision"/>, because compacted changes are dropped gradually.
+    /// </summary>
     public long FirstChange => Summary.DroppedRevision + (HasDroppedRevision ? 0 : 1);
 
-    /// <summary>A running count of key changes. Only the difference between the change counts of two views of the same store is meaningful.</summary>
+    /// <summary>
+    /// A running count of key changes. Only the difference between the change counts of two views of the same store is
+    /// meaningful.
+    /// </summary>
     public long ChangeCount { get; }
 
     /// <summary>The last applied entry.</summary>
@@ -60,7 +70,9 @@ public sealed class KvView
     /// <summary>Cluster time of the last applied entry's batch, in milliseconds.</summary>
     public long ClusterTimeMs => Summary.ClusterTimeMs;
 
-    /// <summary>The leader's time of day at the last applied entry, in milliseconds since 1970; 0 if no leader has given it.</summary>
+    /// <summary>
+    /// The leader's time of day at the last applied entry, in milliseconds since 1970; 0 if no leader has given it.
+    /// </summary>
     public long TimeMs { get; }
 
     /// <summary>The number of live keys.</summary>
@@ -69,28 +81,42 @@ public sealed class KvView
     /// <summary>Bytes of keys and values of all live and retained versions.</summary>
     public long StoredBytes => Summary.StoredBytes;
 
-    /// <summary>The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.</summary>
+    /// <summary>
+    /// The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.
+    /// </summary>
     public long UsedBytes { get; }
 
-    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. This value is <see cref="UsedBytes"/> minus the size of
-    /// history.</summary>
+    /// <summary>
+    /// The part of <see cref="UsedBytes"/> that compaction cannot free. This value is <see cref="UsedBytes"/> minus the
+    /// size of history.
+    /// </summary>
     public long LiveBytes { get; }
 
     /// <summary>The size of history in bytes, as limited by <see cref="KvLimits.MaxHistoryBytes"/>.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>True after a write is refused for exceeding the quota. The store stops being full when space is freed, or when a write that needs space
-    /// succeeds. Not replicated.</summary>
+    /// <summary>
+    /// True after a write is refused for exceeding the quota. The store stops being full when space is freed, or when a
+    /// write that needs space succeeds. Not replicated.
+    /// </summary>
     public bool IsFull { get; }
 
-    /// <summary>The latest revision that was compacted because history lacked space; 0 if none was since the store was loaded. Not replicated.</summary>
+    /// <summary>
+    /// The latest revision that was compacted because history lacked space; 0 if none was since the store was loaded.
+    /// Not replicated.
+    /// </summary>
     public long EvictedRevision { get; }
 
-    /// <summary>No entry after this index has changed what backups archive besides keys: the settings, the users, the rules version, the limits of quotas and
-    /// the leaders' clocks. None of them creates a revision. This value is not replicated.</summary>
+    /// <summary>
+    /// No entry after this index has changed what backups archive besides keys: the settings, the users, the rules
+    /// version, the limits of quotas and the leaders' clocks. None of them creates a revision. This value is not
+    /// replicated.
+    /// </summary>
     public long TablesIndex { get; }
 
-    /// <summary>True if readers can still list the changes made at <see cref="StateSummary.DroppedRevision"/>.</summary>
+    /// <summary>
+    /// True if readers can still list the changes made at <see cref="StateSummary.DroppedRevision"/>.
+    /// </summary>
     internal bool HasDroppedRevision { get; }
 
     /// <summary>The holders of all locks, and their waiters.</summary>
@@ -108,7 +134,10 @@ public sealed class KvView
     /// <summary><see cref="Hash"/> as a number.</summary>
     public UInt128 HashValue => Summary.Hash();
 
-    /// <summary>The state hashes recorded at the last few multiples of <see cref="Store.KvStore.RecordedHashInterval"/>, newest last.</summary>
+    /// <summary>
+    /// The state hashes recorded at the last few multiples of <see cref="Store.KvStore.RecordedHashInterval"/>, newest
+    /// last.
+    /// </summary>
     public IReadOnlyList<StateHash> RecordedHashes { get; }
 
     /// <inheritdoc cref="TableChangeLog.Changes"/>
@@ -125,8 +154,10 @@ public sealed class KvView
     /// <summary>The permissions of the caller that reads through this view.</summary>
     public AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. Apply thread only, because that thread may free the view's key versions at any time. Other threads use
-    /// <see cref="Store.KvStore.OpenReader"/>.</summary>
+    /// <summary>
+    /// Opens a read scope on this view. Apply thread only, because that thread may free the view's key versions at any
+    /// time. Other threads use <see cref="Store.KvStore.OpenReader"/>.
+    /// </summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange, Readers.Local);
 
     /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>
@@ -140,17 +171,27 @@ public sealed class KvView
     /// <summary>True if this view's permissions allow reading every key of a range.</summary>
     public bool MayRead(KeyRange range) => Permissions.MayRead(range);
 
-    /// <summary>Checks that this view's permissions allow reading a key. Call this before returning key data without a <see cref="KvReader"/>.</summary>
+    /// <summary>
+    /// Checks that this view's permissions allow reading a key. Call this before returning key data without a
+    /// <see cref="KvReader"/>.
+    /// </summary>
     /// <exception cref="AccessDeniedException">The permission is missing.</exception>
     public void Demand(ReadOnlySpan<byte> key) => Demand(Permissions.MayRead(key));
 
     /// <inheritdoc cref="Demand(ReadOnlySpan{byte})"/>
     public void Demand(KeyRange range) => Demand(MayRead(range));
 
-    /// <summary>How long a lease of this view lives without another renewal, in milliseconds; its whole TTL if it is renewed in memory.</summary>
-    public long RemainingMsOf(KvLease lease) => Math.Clamp(Table<LeasesView>().EndOf(lease) - ClusterTimeMs, 0, lease.TtlMs);
+    /// <summary>
+    /// How long a lease of this view lives without another renewal, in milliseconds; its whole TTL if it is renewed in
+    /// memory.
+    /// </summary>
+    public long RemainingMsOf(KvLease lease) =>
+        Math.Clamp(Table<LeasesView>().EndOf(lease) - ClusterTimeMs, 0, lease.TtlMs);
 
-    /// <summary>Checks that this view's permissions allow reading all keys of a lease. Their observer sees only a key that fails.</summary>
+    /// <summary>
+    /// Checks that this view's permissions allow reading all keys of a lease. Their observer sees only a key that
+    /// fails.
+    /// </summary>
     /// <exception cref="AccessDeniedException">A permission is missing.</exception>
     public void Demand(KvLease lease)
     {
@@ -160,7 +201,10 @@ public sealed class KvView
         }
     }
 
-    /// <summary>Checks a key, and tells the permissions' observer only if that fails. A short request must not fill the audit log.</summary>
+    /// <summary>
+    /// Checks a key, and tells the permissions' observer only if that fails. A short request must not fill the audit
+    /// log.
+    /// </summary>
     internal void DemandOneOfMany(ReadOnlySpan<byte> key)
     {
         if (!Permissions.Readable.Contains(key))
@@ -169,13 +213,15 @@ public sealed class KvView
         }
     }
 
-    /// <summary>True if a list must leave out a range, because it may not be read. This is no access, so the permissions' observer is not told.</summary>
+    /// <summary>
+    /// True if a list must leave out a range, because it may not be read. This is no access, so the permissions'
+    /// observer is not told.
+    /// </summary>
     public bool Hides(KeyRange range) => !Permissions.Readable.Contains(range);
 
     /// <summary>One of the tables, such as the settings, as of <see cref="AppliedIndex"/>.</summary>
     public TView Table<TView>()
-        where TView : TableView
-        => Summary.Tables.Get<TView>();
+        where TView : TableView => Summary.Tables.Get<TView>();
 
     /// <summary>Whether a revision can be read through this view.</summary>
     public RevisionAvailability ReadabilityOf(long revision)

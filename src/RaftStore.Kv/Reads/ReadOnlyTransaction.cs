@@ -4,7 +4,9 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Reads;
 
-/// <summary>Executes a transaction that only reads, in time slices and without an entry in the log. Not thread-safe.</summary>
+/// <summary>
+/// Executes a transaction that only reads, in time slices and without an entry in the log. Not thread-safe.
+/// </summary>
 public sealed class ReadOnlyTransaction
 {
     private readonly CostMeter _meter = new();
@@ -32,7 +34,13 @@ public sealed class ReadOnlyTransaction
     {
         _result = new KvResult(KvStatus.Done, view.Revision, 0, 0, null);
         ChangeId asOf = ChangeId.EndOf(view.Revision);
-        TransactionCost cost = new(store, asOf, view.Limits, new RevisionBounds(view.CompactedRevision, view.Revision), _meter);
+        TransactionCost cost = new(
+            store,
+            asOf,
+            view.Limits,
+            new RevisionBounds(view.CompactedRevision, view.Revision),
+            _meter
+        );
         TransactionBranch chosen = new(plan);
         foreach (object? pause in cost.Check(plan, chosen))
         {
@@ -51,7 +59,10 @@ public sealed class ReadOnlyTransaction
         ResultSizeBudget budget = cost.Inline;
         foreach (ReadOnlyMemory<byte> command in chosen.Commands())
         {
-            KvInvariant.Check(CommandLayout.TryRead(command.Span, out ReadRangeCommand read), "a transaction that only reads has another operation");
+            KvInvariant.Check(
+                CommandLayout.TryRead(command.Span, out ReadRangeCommand read),
+                "a transaction that only reads has another operation"
+            );
             RangeCursor cursor = new(store, read.Query, asOf, _meter);
             long count;
             while (!cursor.TryCount(out count))
@@ -68,5 +79,10 @@ public sealed class ReadOnlyTransaction
     }
 
     private KvResult ResultOf(TransactionBranch branch) =>
-        branch.Result(_result.Revision, Array.ConvertAll(branch.Operations, operation => operation.Nested is { } nested ? ResultOf(nested) : _reads.Dequeue()));
+        branch.Result(
+            _result.Revision,
+            Array.ConvertAll(branch.Operations, operation =>
+                operation.Nested is { } nested ? ResultOf(nested) : _reads.Dequeue()
+            )
+        );
 }

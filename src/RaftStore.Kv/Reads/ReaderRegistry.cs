@@ -1,18 +1,29 @@
 namespace RaftStore.Kv.Reads;
 
-/// <summary>The kind of a <see cref="KvReader"/>. The kind decides how long the reader may pin compacted versions in memory.</summary>
+/// <summary>
+/// The kind of a <see cref="KvReader"/>. The kind decides how long the reader may pin compacted versions in memory.
+/// </summary>
 public enum ReaderKind
 {
-    /// <summary>A reader for a request or a backup. However slow it is, it may pin compacted versions until their memory is needed.</summary>
+    /// <summary>
+    /// A reader for a request or a backup. However slow it is, it may pin compacted versions until their memory is
+    /// needed.
+    /// </summary>
     Client,
 
-    /// <summary>An internal reader that never waits for a client. The reader may pin compacted versions indefinitely.</summary>
+    /// <summary>
+    /// An internal reader that never waits for a client. The reader may pin compacted versions indefinitely.
+    /// </summary>
     Node,
 }
 
-/// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
-/// <remarks>Each processor has its own list and lock, and the apply thread visits one after the other. A reader that takes over another's versions joins that
-/// reader's stripe, so that a visit cannot miss both.</remarks>
+/// <summary>
+/// The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.
+/// </summary>
+/// <remarks>
+/// Each processor has its own list and lock, and the apply thread visits one after the other. A reader that takes over
+/// another's versions joins that reader's stripe, so that a visit cannot miss both.
+/// </remarks>
 internal sealed class ReaderRegistry
 {
     private readonly Stripe[] _stripes = [.. Enumerable.Range(0, ProcessorStripes.Count).Select(_ => new Stripe())];
@@ -31,7 +42,9 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>Returns the minimum of <paramref name="revision"/> and the oldest revision that any open reader needs.</summary>
+    /// <summary>
+    /// Returns the minimum of <paramref name="revision"/> and the oldest revision that any open reader needs.
+    /// </summary>
     internal long OldestNeeded(long revision)
     {
         foreach (Stripe stripe in _stripes)
@@ -47,11 +60,14 @@ internal sealed class ReaderRegistry
     }
 
     /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
-    /// <param name="firstChange">The oldest revision whose changes the latest view has. A reader that needs older changes keeps compacted versions in memory,
-    /// and may be expired.</param>
+    /// <param name="firstChange">
+    /// The oldest revision whose changes the latest view has. A reader that needs older changes keeps compacted
+    /// versions in memory, and may be expired.
+    /// </param>
     internal void Check(long firstChange, bool isMemoryShort)
     {
-        // Versions are freed in order, so expiring a young reader gains little. Taking half of the revisions at a time bounds the number of checks.
+        // Versions are freed in order, so expiring a young reader gains little. Taking half of the revisions at a time
+        // bounds the number of checks.
         long middle = firstChange - ((firstChange - OldestNeeded(firstChange)) / 2);
         foreach (Stripe stripe in _stripes)
         {
@@ -72,8 +88,10 @@ internal sealed class ReaderRegistry
         }
     }
 
-    /// <summary>Refuses new readers, and calls <paramref name="free"/> once all internal readers are disposed. After this call, every read by a client or
-    /// backup reader fails.</summary>
+    /// <summary>
+    /// Refuses new readers, and calls <paramref name="free"/> once all internal readers are disposed. After this call,
+    /// every read by a client or backup reader fails.
+    /// </summary>
     internal void Close(Action free)
     {
         foreach (Stripe stripe in _stripes)
@@ -101,7 +119,9 @@ internal sealed class ReaderRegistry
     /// <summary>The readers of one processor.</summary>
     internal sealed class Stripe
     {
-        /// <summary>Guards the other properties. To open a reader on the latest view, take this lock before reading that view.</summary>
+        /// <summary>
+        /// Guards the other properties. To open a reader on the latest view, take this lock before reading that view.
+        /// </summary>
         internal Lock Gate { get; } = new();
 
         internal LinkedList<KvReader> Open { get; } = [];

@@ -9,5 +9,13 @@ namespace RaftStore.Kv.Snapshots;
 /// <param name="Versions">The number of versions of all keys, including retained ones and tombstones.</param>
 /// <param name="StoredBytes">Bytes of keys and values of all versions.</param>
 /// <param name="StateHash">The state hash, 32 hexadecimal digits.</param>
-public sealed record KvSnapshotInfo(long Revision, long CompactedRevision, long AppliedIndex, long ClusterTimeMs, long Keys, long Versions,
-    long StoredBytes, string StateHash);
+public sealed record KvSnapshotInfo(
+    long Revision,
+    long CompactedRevision,
+    long AppliedIndex,
+    long ClusterTimeMs,
+    long Keys,
+    long Versions,
+    long StoredBytes,
+    string StateHash
+);

@@ -4,10 +4,15 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Builds a new store from the output of <see cref="Reads.KvReader.WriteSnapshot"/>, or only validates that output. Loading does not affect the node's
-/// current store. Not thread-safe.</summary>
-/// <remarks>The loader reads one part of the snapshot (such as a header or a key) at a time. The parts read so far always tell the loader how long the next
-/// part is. A snapshot with an oversized key or value is rejected. Versions arrive in index order, so they are appended without a search.</remarks>
+/// <summary>
+/// Builds a new store from the output of <see cref="Reads.KvReader.WriteSnapshot"/>, or only validates that output.
+/// Loading does not affect the node's current store. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// The loader reads one part of the snapshot (such as a header or a key) at a time. The parts read so far always tell
+/// the loader how long the next part is. A snapshot with an oversized key or value is rejected. Versions arrive in
+/// index order, so they are appended without a search.
+/// </remarks>
 public sealed class KvSnapshotLoader
 {
     private const string IfNewer = "If a newer version of RaftStore wrote it, start that version.";
@@ -29,7 +34,8 @@ public sealed class KvSnapshotLoader
     private KeyVersion? _previousVersion;
     private int _previousBytes;
 
-    // The current part is read into _target. _wantedBytes is the part's length, and _filledBytes counts the bytes received so far.
+    // The current part is read into _target. _wantedBytes is the part's length, and _filledBytes counts the bytes
+    // received so far.
     private SnapshotSection _part = SnapshotSection.Header;
     private byte[] _target;
     private int _filledBytes;
@@ -47,8 +53,10 @@ public sealed class KvSnapshotLoader
     private VersionMetadata _stamp;
 
     /// <summary>Creates a loader that expects the first byte.</summary>
-    /// <param name="checksOnly">True to validate the snapshot without building a store. When only validating, the loader keeps just the tables and the current
-    /// version in memory. Finish with <see cref="Check"/>.</param>
+    /// <param name="checksOnly">
+    /// True to validate the snapshot without building a store. When only validating, the loader keeps just the tables
+    /// and the current version in memory. Finish with <see cref="Check"/>.
+    /// </param>
     public KvSnapshotLoader(bool checksOnly = false)
     {
         _target = _numbers;
@@ -69,12 +77,16 @@ public sealed class KvSnapshotLoader
         Refused,
     }
 
-    /// <summary>The oldest rules version to accept. Lower it only for a restore: a store of older rules cannot serve before
-    /// <see cref="Store.KvStore.Fork"/>.</summary>
+    /// <summary>
+    /// The oldest rules version to accept. Lower it only for a restore: a store of older rules cannot serve before
+    /// <see cref="Store.KvStore.Fork"/>.
+    /// </summary>
     public RulesVersion OldestRules { get; init; } = RulesVersion.Oldest;
 
     /// <summary>Adds the next block of the snapshot. Blocks may be split at any byte.</summary>
-    /// <exception cref="FormatException">The bytes are not a snapshot in a known format; the loader cannot be used any more.</exception>
+    /// <exception cref="FormatException">
+    /// The bytes are not a snapshot in a known format; the loader cannot be used any more.
+    /// </exception>
     public void Add(ReadOnlySpan<byte> block)
     {
         try
@@ -83,7 +95,9 @@ public sealed class KvSnapshotLoader
             {
                 if (_part is SnapshotSection.End or SnapshotSection.Refused)
                 {
-                    throw new FormatException("The snapshot has data after its last key, or after a part that was refused.");
+                    throw new FormatException(
+                        "The snapshot has data after its last key, or after a part that was refused."
+                    );
                 }
 
                 int count = Math.Min(block.Length, _wantedBytes - _filledBytes);
@@ -113,13 +127,25 @@ public sealed class KvSnapshotLoader
         _part = SnapshotSection.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
         return counted.Matches(_totals) && counted.Hash() == _hash
-            ? new KvSnapshotInfo(counted.Revision, counted.CompactedRevision, counted.AppliedIndex, counted.ClusterTimeMs, _totals.LiveKeys, _totals.Versions,
-                counted.StoredBytes, counted.HashText())
-            : throw new FormatException($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
+            ? new KvSnapshotInfo(
+                counted.Revision,
+                counted.CompactedRevision,
+                counted.AppliedIndex,
+                counted.ClusterTimeMs,
+                _totals.LiveKeys,
+                _totals.Versions,
+                counted.StoredBytes,
+                counted.HashText()
+            )
+            : throw new FormatException(
+                $"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records."
+            );
     }
 
-    /// <summary>Frees the memory of an unfinished store at once. The loader cannot be used afterwards. A store that was already created from this loader is not
-    /// affected.</summary>
+    /// <summary>
+    /// Frees the memory of an unfinished store at once. The loader cannot be used afterwards. A store that was already
+    /// created from this loader is not affected.
+    /// </summary>
     public void Abandon()
     {
         _state?.Versions.Dispose();
@@ -187,7 +213,8 @@ public sealed class KvSnapshotLoader
     private void TakeTableHeader()
     {
         uint id = SnapshotFormat.ReadTableHeader(_numbers, out _recordsLeft);
-        _table = _state!.Tables.Find(id) ?? throw new FormatException($"The snapshot holds a table {id} that this version does not know. {IfNewer}");
+        _table = _state!.Tables.Find(id)
+            ?? throw new FormatException($"The snapshot holds a table {id} that this version does not know. {IfNewer}");
         _tablesLeft--;
         ExpectRecordOrTable();
     }
@@ -207,7 +234,9 @@ public sealed class KvSnapshotLoader
     {
         if (!_table!.TryRestore(_target))
         {
-            throw new FormatException($"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}. {IfNewer}");
+            throw new FormatException(
+                $"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}. {IfNewer}"
+            );
         }
 
         _recordsLeft--;
@@ -254,14 +283,22 @@ public sealed class KvSnapshotLoader
 
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
-        // A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a key's oldest version may be at or below
-        // the header's DroppedRevision.
-        bool follows = _stamp.ModRevision > _header!.DroppedRevision
-            ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
-        if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)
+        // A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a
+        // key's oldest version may be at or below the header's DroppedRevision.
+        bool follows =
+            _stamp.ModRevision > _header!.DroppedRevision
+                ? (_stamp.Version == 1) == (_previousBytes == 0)
+                : _previous.ModRevision == 0 && !_stamp.IsTombstone;
+        if (
+            !follows
+            || !_stamp.Id.IsAfter(_previous.Id)
+            || _stamp.ModRevision > _header.Revision
+            || _stamp.ClusterTimeMs > _header.ClusterTimeMs
+        )
         {
             throw new FormatException(
-                $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previous.ModRevision}.");
+                $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previous.ModRevision}."
+            );
         }
 
         if (_keyAndValue.Length < _keyBytes + valueBytes)
@@ -306,12 +343,15 @@ public sealed class KvSnapshotLoader
     /// <returns>The key, followed by the original value.</returns>
     private ReadOnlySpan<byte> Decompress(ReadOnlySpan<byte> stored)
     {
-        _original = _original.Length > 0 ? _original : new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
+        _original =
+            _original.Length > 0 ? _original : new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
         stored[.._keyBytes].CopyTo(_original);
         int valueBytes = ValueCompression.TryDecompress(stored[_keyBytes..], _original.AsSpan(_keyBytes));
         return valueBytes >= 0
             ? _original.AsSpan(0, _keyBytes + valueBytes)
-            : throw new FormatException($"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}.");
+            : throw new FormatException(
+                $"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}."
+            );
     }
 
     private void ExpectRecordOrTable()

@@ -5,7 +5,9 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>The bytes of a state machine snapshot. RaftStore.Storage defines the enclosing file and its checksums.</summary>
+/// <summary>
+/// The bytes of a state machine snapshot. RaftStore.Storage defines the enclosing file and its checksums.
+/// </summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -52,8 +54,8 @@ namespace RaftStore.Kv.Snapshots;
 ///  48  the attribution, if there is one: i64 time of day, i64 account
 ///      the value; a compressed one is its original length as an i32, then an LZ4 block
 /// </code>
-/// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log from the versions that are newer than the
-/// dropped revision. The rebuilt events are sorted by revision, then ordinal.
+/// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log
+/// from the versions that are newer than the dropped revision. The rebuilt events are sorted by revision, then ordinal.
 /// </remarks>
 internal static class SnapshotFormat
 {
@@ -73,27 +75,41 @@ internal static class SnapshotFormat
 
     /// <summary>An upper bound on the snapshot size of a state's keys, versions and tables.</summary>
     internal static long MaxBytesOf(KvState state) =>
-        state.Totals.StoredBytes + (state.Totals.Keys * KeyHeaderBytes) + (state.Totals.Versions * VersionHeaderBytes) + state.Tables.StoredBytes
+        state.Totals.StoredBytes
+        + (state.Totals.Keys * KeyHeaderBytes)
+        + (state.Totals.Versions * VersionHeaderBytes)
+        + state.Tables.StoredBytes
         + (state.Clock.IsSet ? state.Totals.Versions * Attribution.EncodedBytes : 0);
 
     /// <summary>The length of a version without its value.</summary>
-    internal static int HeaderBytesOf(in VersionMetadata stamp) => VersionHeaderBytes + (stamp.Attribution.IsKnown ? Attribution.EncodedBytes : 0);
+    internal static int HeaderBytesOf(in VersionMetadata stamp) =>
+        VersionHeaderBytes + (stamp.Attribution.IsKnown ? Attribution.EncodedBytes : 0);
 
     /// <summary>The length of a version without its value, from its first <see cref="VersionHeaderBytes"/>.</summary>
     internal static int HeaderBytesOf(ReadOnlySpan<byte> source) =>
-        VersionHeaderBytes + (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) >= AttributedFlag ? Attribution.EncodedBytes : 0);
+        VersionHeaderBytes
+        + (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) >= AttributedFlag ? Attribution.EncodedBytes : 0);
 
     /// <summary>True if the value that follows this version header is compressed.</summary>
-    internal static bool IsCompressed(ReadOnlySpan<byte> source) => (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & CompressedFlag) != 0;
+    internal static bool IsCompressed(ReadOnlySpan<byte> source) =>
+        (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & CompressedFlag) != 0;
 
     internal static void WriteHeader(Span<byte> target, StateSummary summary, int tables)
     {
         Magic.CopyTo(target);
         BinaryPrimitives.WriteUInt32LittleEndian(target[8..], RulesVersionTable.FormatOf(summary.Tables));
         BinaryPrimitives.WriteInt32LittleEndian(target[12..], tables);
-        target[16..].WriteFields(
-            summary.Revision, summary.CompactedRevision, summary.DroppedRevision, summary.OwedTrims,
-            summary.AppliedIndex, summary.ClusterTimeMs, summary.EntryCount, summary.StoredBytes);
+        target[16..]
+            .WriteFields(
+                summary.Revision,
+                summary.CompactedRevision,
+                summary.DroppedRevision,
+                summary.OwedTrims,
+                summary.AppliedIndex,
+                summary.ClusterTimeMs,
+                summary.EntryCount,
+                summary.StoredBytes
+            );
         BinaryPrimitives.WriteUInt128LittleEndian(target[80..], summary.Tables.Hash);
         BinaryPrimitives.WriteUInt128LittleEndian(target[96..], summary.Hash());
     }
@@ -115,12 +131,21 @@ internal static class SnapshotFormat
             : throw new FormatException($"The snapshot claims an impossible table: id {id}, {records} records.");
     }
 
-    /// <summary>Reads a whole header. The counts in the header cannot be trusted until the whole snapshot has been read.</summary>
+    /// <summary>
+    /// Reads a whole header. The counts in the header cannot be trusted until the whole snapshot has been read.
+    /// </summary>
     /// <param name="tables">How many tables follow.</param>
     /// <param name="hash">The expected state hash of the snapshot's tables and versions.</param>
     /// <param name="oldest">The oldest rules version to accept.</param>
-    /// <exception cref="FormatException">The bytes are not a snapshot header in a format that this build supports.</exception>
-    internal static StateSummary ReadHeader(ReadOnlySpan<byte> source, out int tables, out UInt128 hash, RulesVersion oldest = RulesVersion.Oldest)
+    /// <exception cref="FormatException">
+    /// The bytes are not a snapshot header in a format that this build supports.
+    /// </exception>
+    internal static StateSummary ReadHeader(
+        ReadOnlySpan<byte> source,
+        out int tables,
+        out UInt128 hash,
+        RulesVersion oldest = RulesVersion.Oldest
+    )
     {
         if (!source.StartsWith(Magic))
         {
@@ -142,7 +167,8 @@ internal static class SnapshotFormat
             Tables = new TableViews(BinaryPrimitives.ReadUInt128LittleEndian(source[80..])),
         };
         tables = BinaryPrimitives.ReadInt32LittleEndian(source[12..]);
-        bool isValid = tables >= 0
+        bool isValid =
+            tables >= 0
             && summary.DroppedRevision >= 0
             && summary.OwedTrims >= 0
             && summary.CompactedRevision >= summary.DroppedRevision
@@ -182,16 +208,25 @@ internal static class SnapshotFormat
             Lease: source.FieldAt(3),
             ClusterTimeMs: source.FieldAt(4),
             Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]),
-            Attribution: HeaderBytesOf(source) > VersionHeaderBytes ? Attribution.Read(source[VersionHeaderBytes..]) : default);
+            Attribution: HeaderBytesOf(source) > VersionHeaderBytes
+                ? Attribution.Read(source[VersionHeaderBytes..])
+                : default
+        );
         uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & ~(AttributedFlag | CompressedFlag);
         bool tombstone = stamp.Version == 0;
-        bool isValid = claimedBytes <= HardLimits.MaxValueBytes
+        bool isValid =
+            claimedBytes <= HardLimits.MaxValueBytes
             && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }
-            && (tombstone ? stamp.CreateRevision == 0 && claimedBytes == 0 : stamp.CreateRevision > 0 && stamp.CreateRevision <= stamp.ModRevision);
+            && (
+                tombstone
+                    ? stamp.CreateRevision == 0 && claimedBytes == 0
+                    : stamp.CreateRevision > 0 && stamp.CreateRevision <= stamp.ModRevision
+            );
         if (!isValid)
         {
             throw new FormatException(
-                $"The snapshot holds an impossible version, with a value of {claimedBytes} bytes: {stamp}.");
+                $"The snapshot holds an impossible version, with a value of {claimedBytes} bytes: {stamp}."
+            );
         }
 
         valueBytes = (int)claimedBytes;

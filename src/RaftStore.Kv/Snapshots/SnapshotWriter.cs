@@ -4,13 +4,27 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Writes a state as a snapshot, step by step, while the store changes. The writer buffers only one large version or a few small ones.</summary>
-/// <remarks>The written data is hashed again and compared with the state hash, to detect bit flips in memory. A corrupt state must not be sent to another node.
-/// A corrupt state must not be saved to disk, because the snapshot is the only copy once the log is truncated.</remarks>
+/// <summary>
+/// Writes a state as a snapshot, step by step, while the store changes. The writer buffers only one large version or a
+/// few small ones.
+/// </summary>
+/// <remarks>
+/// The written data is hashed again and compared with the state hash, to detect bit flips in memory. A corrupt state
+/// must not be sent to another node. A corrupt state must not be saved to disk, because the snapshot is the only copy
+/// once the log is truncated.
+/// </remarks>
 /// <param name="keepsCompression">True to write compressed values as they are in memory.</param>
-internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target, bool keepsCompression)
+internal sealed class SnapshotWriter(
+    VersionStore store,
+    StateSummary summary,
+    IBufferWriter<byte> target,
+    bool keepsCompression
+)
 {
-    /// <summary>Bytes per step: small enough to throttle evenly and to buffer for many clients, and large enough to make the overhead negligible.</summary>
+    /// <summary>
+    /// Bytes per step: small enough to throttle evenly and to buffer for many clients, and large enough to make the
+    /// overhead negligible.
+    /// </summary>
     private const int StepBytes = 64 << 10;
 
     /// <summary>Uncompressed bytes to hash and copy under the read lock at a time: about a hundred versions.</summary>
@@ -24,22 +38,30 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private long _savedBytes;
     private long _reportedBytes;
 
-    // Where the next batch resumes: the current key, its last written version (id and size), and the number of its versions still to write.
+    // Where the next batch resumes: the current key, its last written version (id and size), and the number of its
+    // versions still to write.
     private byte[] _key = [];
     private ChangeId _after;
     private long _versionsLeft;
     private int _replacedBytes;
 
-    /// <summary>The bytes written so far, plus those that compression has saved. Every value is decompressed and hashed, so this measures the work.</summary>
+    /// <summary>
+    /// The bytes written so far, plus those that compression has saved. Every value is decompressed and hashed, so this
+    /// measures the work.
+    /// </summary>
     internal long UncompressedBytes => _writtenBytes + _savedBytes;
 
-    /// <summary>Writes the snapshot lazily, one piece per enumeration step. Each step returns the bytes written so far.</summary>
-    /// <exception cref="KvInvariantException">Thrown after the last key if the state in memory does not match its hash.</exception>
+    /// <summary>
+    /// Writes the snapshot lazily, one piece per enumeration step. Each step returns the bytes written so far.
+    /// </summary>
+    /// <exception cref="KvInvariantException">
+    /// Thrown after the last key if the state in memory does not match its hash.
+    /// </exception>
     internal IEnumerable<long> Steps()
     {
         foreach (ReadOnlyMemory<byte> part in HeaderAndTables(summary).Concat(KeyBatches()))
         {
-            for (int done = 0; done < part.Length;)
+            for (int done = 0; done < part.Length; )
             {
                 Span<byte> free = target.GetSpan();
                 int count = Math.Min(Math.Min(free.Length, part.Length - done), StepBytes);
@@ -57,7 +79,8 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         if (!summary.Matches(_totals))
         {
             KvInvariant.Broken(
-                $"the {_totals.Keys} keys of {_totals.StoredBytes} bytes in memory do not match the state hash at applied index {summary.AppliedIndex}");
+                $"the {_totals.Keys} keys of {_totals.StoredBytes} bytes in memory do not match the state hash at applied index {summary.AppliedIndex}"
+            );
         }
 
         yield return _writtenBytes;
@@ -111,7 +134,10 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
             if (_versionsLeft > 0)
             {
                 Copy(version.AsSpan());
-                at = _versionsLeft == 0 && at.Slot.State == VersionState.Superseded ? store.Index.SeekFrom(at, version.Key, ChangeId.Latest) : at.Next;
+                at =
+                    _versionsLeft == 0 && at.Slot.State == VersionState.Superseded
+                        ? store.Index.SeekFrom(at, version.Key, ChangeId.Latest)
+                        : at.Next;
             }
 
             if (i >= VersionStore.ReadBatch || _batch.WrittenCount >= BatchBytes || _totals.StoredBytes >= endBytes)
@@ -124,9 +150,14 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         return false;
     }
 
-    /// <summary>Counts the versions of a key that belong in the snapshot. If the key existed at the start of the retained history, the snapshot includes the
-    /// key's version at that point. The snapshot also includes every later version of the key, up to the snapshot's revision.</summary>
-    /// <returns>The position of the first version to write, or the position of the next key if this key has no version to write.</returns>
+    /// <summary>
+    /// Counts the versions of a key that belong in the snapshot. If the key existed at the start of the retained
+    /// history, the snapshot includes the key's version at that point. The snapshot also includes every later version
+    /// of the key, up to the snapshot's revision.
+    /// </summary>
+    /// <returns>
+    /// The position of the first version to write, or the position of the next key if this key has no version to write.
+    /// </returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {
         ReadOnlySpan<byte> key = oldest.Key;

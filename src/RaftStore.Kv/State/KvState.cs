@@ -5,38 +5,58 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>The apply thread's mutable copy of the replicated state: the versions, their history, and their totals. The commands themselves are implemented in
-/// <c>Commands</c>.</summary>
-/// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping a revision removes the versions that the
-/// revision overwrote or deleted. All earlier revisions become unreadable. The tombstones of a dropped revision are removed too, because they no longer hide
-/// any older version. Each node later reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). The replicated state must not depend
-/// on when a node reclaims memory.
-/// <para>A compaction request only advances the compacted revision. Revisions that are compacted but not yet dropped are called the backlog. Compacted
-/// revisions are unreadable, but until they are dropped they still count towards the state's hash and size.</para>
-/// <para><see cref="MayDrop"/> decides which events can be dropped. Each log entry has a budget that limits how many old events it may drop. An entry's budget
-/// is the number of events that the entry created, plus <see cref="SpareTrims"/>. The budget grows by <see cref="TrimsPerMs"/> events for each millisecond of
-/// cluster time since the previous entry. The budget spreads a large compaction over many entries, and so leaves most of the apply thread's time for writes.
-/// The events of one revision are always dropped by the same log entry. If one log entry drops more events than its budget allows, the excess is deducted from
-/// later entries' budgets. A log entry also drops old history if its writes need the space.</para>
+/// <summary>
+/// The apply thread's mutable copy of the replicated state: the versions, their history, and their totals. The commands
+/// themselves are implemented in <c>Commands</c>.
+/// </summary>
+/// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping a
+/// revision removes the versions that the revision overwrote or deleted. All earlier revisions become unreadable. The
+/// tombstones of a dropped revision are removed too, because they no longer hide any older version. Each node later
+/// reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). The replicated state must not
+/// depend on when a node reclaims memory.
+/// <para>
+/// A compaction request only advances the compacted revision. Revisions that are compacted but not yet dropped are
+/// called the backlog. Compacted revisions are unreadable, but until they are dropped they still count towards the
+/// state's hash and size.
+/// </para>
+/// <para>
+/// <see cref="MayDrop"/> decides which events can be dropped. Each log entry has a budget that limits how many old
+/// events it may drop. An entry's budget is the number of events that the entry created, plus <see cref="SpareTrims"/>.
+/// The budget grows by <see cref="TrimsPerMs"/> events for each millisecond of cluster time since the previous entry.
+/// The budget spreads a large compaction over many entries, and so leaves most of the apply thread's time for writes.
+/// The events of one revision are always dropped by the same log entry. If one log entry drops more events than its
+/// budget allows, the excess is deducted from later entries' budgets. A log entry also drops old history if its writes
+/// need the space.
+/// </para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
 #pragma warning restore CA1001
 {
-    /// <summary>The number of old events that a log entry may drop even if it creates no events. This allowance lets history shrink even if cluster time does
-    /// not advance. The per-entry allowance must be small, because a single batch may have a thousand entries.</summary>
+    /// <summary>
+    /// The number of old events that a log entry may drop even if it creates no events. This allowance lets history
+    /// shrink even if cluster time does not advance. The per-entry allowance must be small, because a single batch may
+    /// have a thousand entries.
+    /// </summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How fast the budget for dropping history grows, in events per millisecond of cluster time. Dropping an event takes 1 to 4 µs, so dropping at
-    /// the maximum rate takes at most about a tenth of the apply thread's time.</summary>
+    /// <summary>
+    /// How fast the budget for dropping history grows, in events per millisecond of cluster time. Dropping an event
+    /// takes 1 to 4 µs, so dropping at the maximum rate takes at most about a tenth of the apply thread's time.
+    /// </summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>At most this many milliseconds since the previous entry count towards an entry's budget for dropping history. Even after a long idle period, an
-    /// entry drops only about a thousand extra events, which takes a few milliseconds.</summary>
+    /// <summary>
+    /// At most this many milliseconds since the previous entry count towards an entry's budget for dropping history.
+    /// Even after a long idle period, an entry drops only about a thousand extra events, which takes a few
+    /// milliseconds.
+    /// </summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>The cost of dropping one event from history, in budget units. Dropping a key's creation event is cheaper (1 unit),
-    /// because there is no previous version to free.</summary>
+    /// <summary>
+    /// The cost of dropping one event from history, in budget units. Dropping a key's creation event is cheaper (1
+    /// unit), because there is no previous version to free.
+    /// </summary>
     private const int PartsPerTrim = 16;
 
     private VersionTotals _totals;
@@ -57,8 +77,8 @@ internal sealed class KvState
     // The current entry's remaining budget for dropping history; negative if the entry has exceeded its budget.
     private long _share;
 
-    // How many bytes of the quota were free when a write was last refused for lack of space. This field returns to null when a write that needs space is
-    // accepted.
+    // How many bytes of the quota were free when a write was last refused for lack of space. This field returns to null
+    // when a write that needs space is accepted.
     private long? _freeBytesAtRefusal;
 
     private readonly SettingsTable _settings;
@@ -98,7 +118,10 @@ internal sealed class KvState
     /// <summary>Users, roles and tokens.</summary>
     internal AuthTable Auth { get; }
 
-    /// <summary>The quotas of prefixes. This class updates each quota's usage whenever a key changes, but the commands enforce the limits.</summary>
+    /// <summary>
+    /// The quotas of prefixes. This class updates each quota's usage whenever a key changes, but the commands enforce
+    /// the limits.
+    /// </summary>
     internal QuotaTable Quotas { get; }
 
     /// <summary>The time of day, as the leaders gave it.</summary>
@@ -121,30 +144,44 @@ internal sealed class KvState
         set => _rules.Version = value;
     }
 
-    /// <summary>The account of the current entry's caller; 0 if it is anonymous. This value is not replicated.</summary>
+    /// <summary>
+    /// The account of the current entry's caller; 0 if it is anonymous. This value is not replicated.
+    /// </summary>
     internal long Account { get; set; }
 
-    /// <summary>The newest revision. An empty store is at revision 1, as in etcd, so 0 is never a valid revision.</summary>
+    /// <summary>
+    /// The newest revision. An empty store is at revision 1, as in etcd, so 0 is never a valid revision.
+    /// </summary>
     internal long Revision { get; private set; } = 1;
 
     internal long CompactedRevision { get; private set; }
 
-    /// <summary>The revision up to which history has been dropped. It never exceeds <see cref="CompactedRevision"/>.</summary>
+    /// <summary>
+    /// The revision up to which history has been dropped. It never exceeds <see cref="CompactedRevision"/>.
+    /// </summary>
     internal long DroppedRevision { get; private set; }
 
-    /// <summary>True if a watch can still start at <see cref="DroppedRevision"/>, because that revision's events are still in memory. The dropped revision's
-    /// events no longer count towards the quota, so a node keeps them only if they use little memory. This flag is not replicated.</summary>
+    /// <summary>
+    /// True if a watch can still start at <see cref="DroppedRevision"/>, because that revision's events are still in
+    /// memory. The dropped revision's events no longer count towards the quota, so a node keeps them only if they use
+    /// little memory. This flag is not replicated.
+    /// </summary>
     internal bool HasDroppedRevision { get; private set; }
 
-    /// <summary>How much more history earlier log entries dropped than their budgets allowed. This excess is deducted from the next entry's budget for dropping
-    /// history.</summary>
+    /// <summary>
+    /// How much more history earlier log entries dropped than their budgets allowed. This excess is deducted from the
+    /// next entry's budget for dropping history.
+    /// </summary>
     internal long OwedTrims { get; private set; }
 
     internal long AppliedIndex { get; private set; }
 
     internal long ClusterTimeMs { get; private set; }
 
-    /// <summary>A work counter: entries started, versions written or dropped, and batches of keys compared. This counter is not replicated.</summary>
+    /// <summary>
+    /// A work counter: entries started, versions written or dropped, and batches of keys compared. This counter is not
+    /// replicated.
+    /// </summary>
     internal long Steps { get; set; }
 
     /// <summary>The total size, count and hash of all key versions.</summary>
@@ -156,9 +193,12 @@ internal sealed class KvState
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + HistoryBytes;
 
-    /// <summary>The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. History is not counted as live
-    /// bytes, because the store can drop history to make room.</summary>
-    internal long LiveBytes => Tables.StoredBytes + _totals.LiveCost + Leases.ExtraBytes + Locks.MemoryBytes + Results.ExtraBytes;
+    /// <summary>
+    /// The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. History is not counted as
+    /// live bytes, because the store can drop history to make room.
+    /// </summary>
+    internal long LiveBytes =>
+        Tables.StoredBytes + _totals.LiveCost + Leases.ExtraBytes + Locks.MemoryBytes + Results.ExtraBytes;
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
@@ -170,22 +210,33 @@ internal sealed class KvState
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
     /// <summary>Whether automatic compaction needs more time, needs more entries, or has nothing to drop.</summary>
-    internal CompactionBlocker CompactionBlocker => OldestEvent is not { } oldest ? CompactionBlocker.Nothing
+    internal CompactionBlocker CompactionBlocker =>
+        OldestEvent is not { } oldest ? CompactionBlocker.Nothing
         : MayDrop(oldest) ? CompactionBlocker.Entries
-        : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None ? CompactionBlocker.Time
+        : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None
+            ? CompactionBlocker.Time
         : CompactionBlocker.Nothing;
 
-    /// <summary>Milliseconds of cluster time until the oldest event reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it already has, or if history is
-    /// empty.</summary>
-    internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
+    /// <summary>
+    /// Milliseconds of cluster time until the oldest event reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it already
+    /// has, or if history is empty.
+    /// </summary>
+    internal long HistoryAgeLeftMs =>
+        OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
-    /// <summary>True while compacted versions are still being dropped, and count towards <see cref="UsedBytes"/>.</summary>
-    internal bool HasBacklog => DroppedRevision < CompactedRevision && OldestEvent is { } oldest && oldest.ModRevision <= CompactedRevision;
+    /// <summary>
+    /// True while compacted versions are still being dropped, and count towards <see cref="UsedBytes"/>.
+    /// </summary>
+    internal bool HasBacklog =>
+        DroppedRevision < CompactedRevision && OldestEvent is { } oldest && oldest.ModRevision <= CompactedRevision;
 
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
-    /// <summary>True if history exceeds its share of the quota, or if history and live data together exceed the quota.</summary>
-    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
+    /// <summary>
+    /// True if history exceeds its share of the quota, or if history and live data together exceed the quota.
+    /// </summary>
+    private bool IsHistoryTooLarge =>
+        HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>.</param>
@@ -201,9 +252,12 @@ internal sealed class KvState
         return _freeBytesAtRefusal is null;
     }
 
-    /// <summary>Whether the caller may renew or revoke a lease, given the lease's keys. Also returns true if the lease does not exist.</summary>
-    internal bool MayControlLease(long id, AccountPermissions permissions)
-        => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, permissions);
+    /// <summary>
+    /// Whether the caller may renew or revoke a lease, given the lease's keys. Also returns true if the lease does not
+    /// exist.
+    /// </summary>
+    internal bool MayControlLease(long id, AccountPermissions permissions) =>
+        Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, permissions);
 
     /// <summary>Starts an entry.</summary>
     internal void BeginEntry(long index, long clusterTimeMs)
@@ -215,7 +269,9 @@ internal sealed class KvState
 
         if (clusterTimeMs < ClusterTimeMs)
         {
-            KvInvariant.Broken($"entry {index} has cluster time {clusterTimeMs} ms, but the entry before it has {ClusterTimeMs} ms");
+            KvInvariant.Broken(
+                $"entry {index} has cluster time {clusterTimeMs} ms, but the entry before it has {ClusterTimeMs} ms"
+            );
         }
 
         long elapsedMs = clusterTimeMs - ClusterTimeMs;
@@ -229,9 +285,12 @@ internal sealed class KvState
     }
 
     /// <summary>Attributes the current entry's changes to an account, at the entry's time.</summary>
-    internal void Attribute(long account) => Attribution = Clock.IsSet ? new Attribution(Clock.TimeAt(ClusterTimeMs), account) : default;
+    internal void Attribute(long account) =>
+        Attribution = Clock.IsSet ? new Attribution(Clock.TimeAt(ClusterTimeMs), account) : default;
 
-    /// <summary>Starts a new revision, unless the entry already has one. All changes of an entry share one revision.</summary>
+    /// <summary>
+    /// Starts a new revision, unless the entry already has one. All changes of an entry share one revision.
+    /// </summary>
     internal void BeginRevision()
     {
         Revision += _hasRevision ? 0 : 1;
@@ -252,7 +311,9 @@ internal sealed class KvState
     }
 
     /// <summary>Deletes an existing key in the current revision.</summary>
-    /// <param name="expiredLease">The id of the lease whose expiry deletes the key; 0 if a client deletes the key.</param>
+    /// <param name="expiredLease">
+    /// The id of the lease whose expiry deletes the key; 0 if a client deletes the key.
+    /// </param>
     internal void Delete(in KeyLookupResult was, long expiredLease = 0)
     {
         BeginRevision();
@@ -264,7 +325,9 @@ internal sealed class KvState
         }
     }
 
-    /// <summary>Records a key's change in what follows from the keys: the key lists of the leases, and the index of the locks.</summary>
+    /// <summary>
+    /// Records a key's change in what follows from the keys: the key lists of the leases, and the index of the locks.
+    /// </summary>
     /// <param name="before">The key's live version before the change; the default if there was none.</param>
     /// <param name="after">The key's live version after the change; the default if there is none.</param>
     /// <returns>False if the new version's lease does not exist.</returns>
@@ -288,20 +351,30 @@ internal sealed class KvState
         if (LockClaim.IsClaim(key, after.Lease))
         {
             string? owner = Leases.NoteClaim(after.Lease, after.CreateRevision, exists: true);
-            Locks = Locks.Add(new LockClaim(key.ToArray(), after.Lease, after.CreateRevision, after.ModRevision) { Owner = owner });
+            Locks = Locks.Add(
+                new LockClaim(key.ToArray(), after.Lease, after.CreateRevision, after.ModRevision) { Owner = owner }
+            );
         }
 
         return true;
     }
 
-    /// <summary>Compacts history up to a revision. The revision must be above the compacted revision, and at most the current revision.</summary>
+    /// <summary>
+    /// Compacts history up to a revision. The revision must be above the compacted revision, and at most the current
+    /// revision.
+    /// </summary>
     internal void Compact(long revision)
     {
-        KvInvariant.Check(revision > CompactedRevision && revision <= Revision, "the compacted revision is outside the history");
+        KvInvariant.Check(
+            revision > CompactedRevision && revision <= Revision,
+            "the compacted revision is outside the history"
+        );
         CompactedRevision = revision;
     }
 
-    /// <summary>Finishes applying the current log entry, after dropping as much old history as the entry's budget allows.</summary>
+    /// <summary>
+    /// Finishes applying the current log entry, after dropping as much old history as the entry's budget allows.
+    /// </summary>
     /// <param name="maxEvents">Maximum number of events to drop in this call.</param>
     /// <returns>True if the entry is finished; false if more history must be dropped first.</returns>
     internal bool TryEndEntry(int maxEvents)
@@ -310,7 +383,10 @@ internal sealed class KvState
         {
             // Once one event of a revision is dropped, drop the rest too, even if that exceeds the log entry's budget.
             KeyVersion oldest = Versions.EventAt(_oldestEvent);
-            bool isDue = oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsHistoryTooLarge && UsedBytes > _usedBytesBefore);
+            bool isDue =
+                oldest.ModRevision == DroppedRevision
+                || (_share > 0 && MayDrop(oldest))
+                || (IsHistoryTooLarge && UsedBytes > _usedBytesBefore);
             if (!isDue)
             {
                 break;
@@ -341,13 +417,16 @@ internal sealed class KvState
             Steps++;
         }
 
-        // If this entry dropped more events than its budget allows, later entries drop fewer to make up for it. Cap the amount carried over, so that dropping
-        // one large revision does not stall compaction for long.
+        // If this entry dropped more events than its budget allows, later entries drop fewer to make up for it. Cap the
+        // amount carried over, so that dropping one large revision does not stall compaction for long.
         OwedTrims = Math.Clamp(-_share, 0, 1000L * TrimsPerMs * PartsPerTrim);
         return true;
     }
 
-    /// <summary>The events that history would drop to shrink by some bytes, oldest first. The events of a revision are dropped together.</summary>
+    /// <summary>
+    /// The events that history would drop to shrink by some bytes, oldest first. The events of a revision are dropped
+    /// together.
+    /// </summary>
     internal IEnumerable<KeyVersion> EventsToDrop(long bytes)
     {
         long revision = 0;
@@ -362,7 +441,10 @@ internal sealed class KvState
             revision = oldest.ModRevision;
             if (oldest.Version != 1)
             {
-                bytes -= Versions[ReplacedAddress(oldest)].StoredBytes + KvLimits.VersionOverheadBytes + (oldest.IsTombstone ? KvLimits.TombstoneBytes : 0);
+                bytes -=
+                    Versions[ReplacedAddress(oldest)].StoredBytes
+                    + KvLimits.VersionOverheadBytes
+                    + (oldest.IsTombstone ? KvLimits.TombstoneBytes : 0);
             }
 
             yield return oldest;
@@ -372,23 +454,26 @@ internal sealed class KvState
     /// <summary>Raises the revision to at least the given value, and compacts all history.</summary>
     internal void BumpRevision(long revision) => CompactedRevision = Revision = Math.Max(Revision, revision);
 
-    /// <summary>Raises the applied index to at least the given value. Do not call this method while an entry is being applied.</summary>
+    /// <summary>
+    /// Raises the applied index to at least the given value. Do not call this method while an entry is being applied.
+    /// </summary>
     internal void BumpIndex(long index) => AppliedIndex = Math.Max(AppliedIndex, index);
 
     /// <summary>The whole state except the versions.</summary>
-    internal StateSummary Summarize() => new()
-    {
-        Revision = Revision,
-        CompactedRevision = CompactedRevision,
-        DroppedRevision = DroppedRevision,
-        OwedTrims = OwedTrims,
-        AppliedIndex = AppliedIndex,
-        ClusterTimeMs = ClusterTimeMs,
-        EntryCount = _totals.Keys,
-        StoredBytes = _totals.StoredBytes,
-        VersionSum = _totals.HashSum,
-        Tables = Tables.Freeze(),
-    };
+    internal StateSummary Summarize() =>
+        new()
+        {
+            Revision = Revision,
+            CompactedRevision = CompactedRevision,
+            DroppedRevision = DroppedRevision,
+            OwedTrims = OwedTrims,
+            AppliedIndex = AppliedIndex,
+            ClusterTimeMs = ClusterTimeMs,
+            EntryCount = _totals.Keys,
+            StoredBytes = _totals.StoredBytes,
+            VersionSum = _totals.HashSum,
+            Tables = Tables.Freeze(),
+        };
 
     /// <summary>Completes the loading of a snapshot, whose versions are in <see cref="Versions"/>.</summary>
     internal void Restore(StateSummary header, in VersionTotals totals)
@@ -403,7 +488,14 @@ internal sealed class KvState
         Versions.EndLoading(DroppedRevision);
     }
 
-    private KeyVersion Write(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
+    private KeyVersion Write(
+        in KeyLookupResult was,
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        long createRevision,
+        long number,
+        long lease
+    )
     {
         VersionMetadata stamp = new(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution);
         KeyVersion version = Versions.Append(was, key, value, stamp);
@@ -414,7 +506,8 @@ internal sealed class KvState
             Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length));
         }
 
-        // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in memory.
+        // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in
+        // memory.
         _totals.Keys += replacedBytes > 0 || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;
         _changes++;
         _share += PartsPerTrim;
@@ -422,15 +515,22 @@ internal sealed class KvState
         return version;
     }
 
-    /// <summary>True if the oldest revision may be dropped: it is compacted or too old, or history is too large.</summary>
+    /// <summary>
+    /// True if the oldest revision may be dropped: it is compacted or too old, or history is too large.
+    /// </summary>
     private bool MayDrop(in KeyVersion oldest) =>
         oldest.ModRevision <= CompactedRevision
         || IsHistoryTooLarge
-        || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs);
+        || (
+            Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
+            && ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs
+        );
 
     private long ReplacedAddress(in KeyVersion version)
     {
-        long? address = version.IsTombstone ? version.DeletedAddress : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
+        long? address = version.IsTombstone
+            ? version.DeletedAddress
+            : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
         KvInvariant.Check(address is not null, "history holds an event, but not the version that it replaced");
         return address.Value;
     }

@@ -8,8 +8,10 @@ namespace RaftStore.Kv.State;
 /// <param name="TimeMs">The leader's time of day, in milliseconds since 1970; 0 if unknown.</param>
 internal readonly record struct TableChange(long Index, long Revision, long TimeMs, long ClusterTimeMs);
 
-/// <summary>Remembers when the tables that backups archive were changed, so that a restore can order those changes among the revisions. Not replicated. Apply
-/// thread only.</summary>
+/// <summary>
+/// Remembers when the tables that backups archive were changed, so that a restore can order those changes among the
+/// revisions. Not replicated. Apply thread only.
+/// </summary>
 internal sealed class TableChangeLog(KvState state)
 {
     /// <summary>Each change copies the array, which then has 32 KiB.</summary>
@@ -21,10 +23,16 @@ internal sealed class TableChangeLog(KvState state)
     /// <inheritdoc cref="Reads.KvView.TablesIndex"/>
     internal long LastIndex { get; private set; } = state.AppliedIndex;
 
-    /// <summary>The recent changes, oldest first. The first element stands for all changes up to its index, which are not known one by one.</summary>
+    /// <summary>
+    /// The recent changes, oldest first. The first element stands for all changes up to its index, which are not known
+    /// one by one.
+    /// </summary>
     internal TableChange[] Changes { get; private set; } = [PositionOf(state)];
 
-    /// <summary>Leaves out the changes from before a revision. The first element is then zero, because no other change is left out.</summary>
+    /// <summary>
+    /// Leaves out the changes from before a revision. The first element is then zero, because no other change is left
+    /// out.
+    /// </summary>
     internal static TableChange[] Since(TableChange[] changes, long revision) =>
         changes[0].Revision >= revision ? changes : [default, .. changes.Where(change => change.Revision >= revision)];
 
@@ -32,7 +40,12 @@ internal sealed class TableChangeLog(KvState state)
     internal void Update()
     {
         (AuthView auth, KvLimits limits, RulesVersion rules, long quotas) = _tables;
-        if (auth != state.Auth.Current || !limits.Equals(state.Limits) || rules != state.Rules || quotas != state.Quotas.LimitChanges)
+        if (
+            auth != state.Auth.Current
+            || !limits.Equals(state.Limits)
+            || rules != state.Rules
+            || quotas != state.Quotas.LimitChanges
+        )
         {
             _tables = TablesOf(state);
             Changes = [.. Changes.AsSpan(Changes.Length == MaxChanges ? 1 : 0), PositionOf(state)];

@@ -17,8 +17,10 @@ internal record struct VersionTotals
     /// <summary>Bytes of keys and values, including the key of each tombstone.</summary>
     internal long StoredBytes { get; private set; }
 
-    /// <summary>The number of keys that have a version, including deleted keys. The caller must update the key count itself, because <c>Add</c> and
-    /// <c>Remove</c> do not.</summary>
+    /// <summary>
+    /// The number of keys that have a version, including deleted keys. The caller must update the key count itself,
+    /// because <c>Add</c> and <c>Remove</c> do not.
+    /// </summary>
     internal long Keys { get; set; }
 
     internal long LiveKeys { get; private set; }
@@ -28,12 +30,21 @@ internal record struct VersionTotals
     /// <summary>The bytes charged to the quota for live versions.</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
-    /// <summary>The bytes charged to the quota for non-live versions. The keys of tombstones are not counted, because they take no extra memory.</summary>
-    internal readonly long HistoryCost
-        => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
+    /// <summary>
+    /// The bytes charged to the quota for non-live versions. The keys of tombstones are not counted, because they take
+    /// no extra memory.
+    /// </summary>
+    internal readonly long HistoryCost =>
+        StoredBytes
+        - _liveBytes
+        - _tombstoneKeyBytes
+        + (_superseded * KvLimits.VersionOverheadBytes)
+        + (_tombstones * KvLimits.TombstoneBytes);
 
     /// <summary>Adds a new version of a key to the totals.</summary>
-    /// <param name="replacedBytes">The size of the key and value in the version that is replaced; 0 if the key did not exist.</param>
+    /// <param name="replacedBytes">
+    /// The size of the key and value in the version that is replaced; 0 if the key did not exist.
+    /// </param>
     /// <param name="value">See <see cref="KvItemSpan.HashKeyAndValue"/>.</param>
     internal void Add(in KvItemSpan version, int replacedBytes, ReadOnlySpan<byte> value = default)
     {
@@ -70,8 +81,10 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>Hashes a version's replicated data. The hash input packs the key length and the ordinal (the change's position within its revision) into one
-    /// integer.</summary>
+    /// <summary>
+    /// Hashes a version's replicated data. The hash input packs the key length and the ordinal (the change's position
+    /// within its revision) into one integer.
+    /// </summary>
     private static UInt128 Hash(in KvItemSpan version, ReadOnlySpan<byte> value)
     {
         VersionMetadata stamp = version.Stamp;

@@ -10,14 +10,17 @@ internal sealed class AuthTable : StateTable
     private long _storedBytes;
 
     /// <summary>The table as it is now.</summary>
-    internal AuthView Current { get; private set; } = new(0, isEnabled: false, ImmutableSortedDictionary<AuthRecordId, AuthRecord>.Empty, 0);
+    internal AuthView Current { get; private set; } =
+        new(0, isEnabled: false, ImmutableSortedDictionary<AuthRecordId, AuthRecord>.Empty, 0);
 
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
     internal override TableView Freeze() => Current;
 
-    /// <summary>Changes the table, and raises its revision by one, or by as many as the change has taken account numbers.</summary>
+    /// <summary>
+    /// Changes the table, and raises its revision by one, or by as many as the change has taken account numbers.
+    /// </summary>
     internal void Change(bool isEnabled, IReadOnlyList<AuthRecord> puts, IEnumerable<AuthRecordId> removals)
     {
         ImmutableSortedDictionary<AuthRecordId, AuthRecord> content = Current.Content;
@@ -43,7 +46,8 @@ internal sealed class AuthTable : StateTable
     }
 
     /// <summary>Replaces the table's contents.</summary>
-    internal void CopyFrom(AuthTable other) => (Current, _sum, _storedBytes) = (other.Current, other._sum, other._storedBytes);
+    internal void CopyFrom(AuthTable other) =>
+        (Current, _sum, _storedBytes) = (other.Current, other._sum, other._storedBytes);
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
@@ -64,7 +68,10 @@ internal sealed class AuthTable : StateTable
         return true;
     }
 
-    private ImmutableSortedDictionary<AuthRecordId, AuthRecord> Remove(ImmutableSortedDictionary<AuthRecordId, AuthRecord> content, AuthRecordId id)
+    private ImmutableSortedDictionary<AuthRecordId, AuthRecord> Remove(
+        ImmutableSortedDictionary<AuthRecordId, AuthRecord> content,
+        AuthRecordId id
+    )
     {
         if (content.TryGetValue(id, out AuthRecord? removed))
         {
@@ -102,29 +109,43 @@ public sealed class AuthView : TableView
     private readonly Lazy<ImmutableArray<AuthIssuer>> _issuers;
     private readonly Lazy<ImmutableSortedSet<long>> _issuerIds;
 
-    internal AuthView(long revision, bool isEnabled, ImmutableSortedDictionary<AuthRecordId, AuthRecord> content, UInt128 sum)
+    internal AuthView(
+        long revision,
+        bool isEnabled,
+        ImmutableSortedDictionary<AuthRecordId, AuthRecord> content,
+        UInt128 sum
+    )
     {
         Revision = revision;
         IsEnabled = isEnabled;
         Content = content;
 
-        // Account numbers and tokens should be unique, because nodes never propose a duplicate. If two accounts share a number or token anyway, a lookup
-        // returns the first account.
+        // Account numbers and tokens should be unique, because nodes never propose a duplicate. If two accounts share a
+        // number or token anyway, a lookup returns the first account.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, CachedAccount>>(() =>
-            Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new CachedAccount(account, this)));
+            Accounts
+                .DistinctBy(account => account.Number)
+                .ToImmutableSortedDictionary(account => account.Number, account => new CachedAccount(account, this))
+        );
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
-            Accounts.Where(account => account.IsToken).DistinctBy(account => account.Secret)
-                .ToImmutableSortedDictionary(account => account.Secret, account => account, StringComparer.Ordinal));
+            Accounts
+                .Where(account => account.IsToken)
+                .DistinctBy(account => account.Secret)
+                .ToImmutableSortedDictionary(account => account.Secret, account => account, StringComparer.Ordinal)
+        );
         _issuers = new Lazy<ImmutableArray<AuthIssuer>>(() => [.. content.Values.OfType<AuthIssuer>()]);
         _issuerIds = new Lazy<ImmutableSortedSet<long>>(() =>
-            [.. Issuers.SelectMany(issuer => issuer.Keys.Select(issuer.IdOf).Concat(issuer.Rules.Select(issuer.IdOf)))]);
+            [.. Issuers.SelectMany(issuer => issuer.Keys.Select(issuer.IdOf).Concat(issuer.Rules.Select(issuer.IdOf)))]
+        );
         Hash = unchecked(sum + Hash128.Of([(ulong)revision, isEnabled ? 1UL : 0]));
     }
 
     /// <summary>The table's revision, which rises with each change.</summary>
     public long Revision { get; }
 
-    /// <summary>The first number that no account has ever had. One change may take several consecutive numbers.</summary>
+    /// <summary>
+    /// The first number that no account has ever had. One change may take several consecutive numbers.
+    /// </summary>
     public long NextAccountNumber => AuthAccount.ClusterNumber + 1 + Revision;
 
     /// <summary>The number of accounts, roles and issuers.</summary>
@@ -150,33 +171,47 @@ public sealed class AuthView : TableView
 
     internal override long Count => Revision == 0 ? 0 : Content.Count + 1;
 
-    /// <summary>Shows what the table would hold after a change. The result has no hash, and must not be stored.</summary>
+    /// <summary>
+    /// Shows what the table would hold after a change. The result has no hash, and must not be stored.
+    /// </summary>
     public AuthView Preview(IEnumerable<AuthRecord> puts, IEnumerable<AuthRecord> removals)
     {
-        ImmutableSortedDictionary<AuthRecordId, AuthRecord> content = Content.RemoveRange(removals.Select(record => record.Id));
-        return new AuthView(Revision, IsEnabled, content.SetItems(puts.Select(record => KeyValuePair.Create(record.Id, record))), sum: 0);
+        ImmutableSortedDictionary<AuthRecordId, AuthRecord> content = Content.RemoveRange(
+            removals.Select(record => record.Id)
+        );
+        return new AuthView(
+            Revision,
+            IsEnabled,
+            content.SetItems(puts.Select(record => KeyValuePair.Create(record.Id, record))),
+            sum: 0
+        );
     }
 
     /// <summary>The record with the same kind and name, or null.</summary>
     public AuthRecord? FindSameAs(AuthRecord record) => Content.GetValueOrDefault(record.Id);
 
     /// <summary>The role with that name, or null.</summary>
-    public AuthRole? FindRole(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Role, name)) as AuthRole;
+    public AuthRole? FindRole(string name) =>
+        Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Role, name)) as AuthRole;
 
     /// <summary>The user with that name, or null.</summary>
-    public AuthAccount? FindUser(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.User, name)) as AuthAccount;
+    public AuthAccount? FindUser(string name) =>
+        Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.User, name)) as AuthAccount;
 
     /// <summary>The person with that name, or null.</summary>
-    public AuthAccount? FindPerson(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Person, name)) as AuthAccount;
+    public AuthAccount? FindPerson(string name) =>
+        Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Person, name)) as AuthAccount;
 
     /// <summary>The issuer with that name, or null.</summary>
-    public AuthIssuer? FindIssuer(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Issuer, name)) as AuthIssuer;
+    public AuthIssuer? FindIssuer(string name) =>
+        Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Issuer, name)) as AuthIssuer;
 
     /// <summary>The issuer whose tokens have that claim <c>iss</c>, or null.</summary>
     public AuthIssuer? FindIssuerByUrl(string? url) => Issuers.FirstOrDefault(issuer => issuer.Url == url);
 
     /// <summary>The machine token with that name, or null.</summary>
-    public AuthAccount? FindToken(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Token, name)) as AuthAccount;
+    public AuthAccount? FindToken(string name) =>
+        Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Token, name)) as AuthAccount;
 
     /// <summary>The machine token with that hash, or null.</summary>
     public AuthAccount? FindTokenByHash(string hash) => _bySecret.Value.GetValueOrDefault(hash);
@@ -185,7 +220,9 @@ public sealed class AuthView : TableView
     public AuthAccount? Find(long number) => _byNumber.Value.GetValueOrDefault(number)?.Account;
 
     /// <summary>What a credential allows at a time. Apply and all reads use this one check (ADR 49).</summary>
-    /// <param name="credential">It allows nothing if it has expired, if its secret was replaced, or if its account, key or rule is gone.</param>
+    /// <param name="credential">
+    /// It allows nothing if it has expired, if its secret was replaced, or if its account, key or rule is gone.
+    /// </param>
     /// <param name="nowMs">The leader's time, in milliseconds since 1970.</param>
     public AccountPermissions PermissionsOf(in Credential credential, long nowMs) =>
         IsEnabled ? Validate(credential, nowMs) : AccountPermissions.All;
@@ -200,7 +237,10 @@ public sealed class AuthView : TableView
             return AccountPermissions.None;
         }
 
-        if (credential.IssuerKey != 0 && !(_issuerIds.Value.Contains(credential.IssuerKey) && _issuerIds.Value.Contains(credential.IssuerRule)))
+        if (
+            credential.IssuerKey != 0
+            && !(_issuerIds.Value.Contains(credential.IssuerKey) && _issuerIds.Value.Contains(credential.IssuerRule))
+        )
         {
             return AccountPermissions.None;
         }
@@ -215,7 +255,9 @@ public sealed class AuthView : TableView
             return AccountPermissions.None;
         }
 
-        bool isCurrent = credential.SecretRevision == Credential.NoSecret || credential.SecretRevision == found.Account.SecretRevision;
+        bool isCurrent =
+            credential.SecretRevision == Credential.NoSecret
+            || credential.SecretRevision == found.Account.SecretRevision;
         return isCurrent ? found.Permissions : AccountPermissions.None;
     }
 
@@ -240,7 +282,13 @@ public sealed class AuthView : TableView
 
         internal AuthAccount Account => account;
 
-        internal AccountPermissions Permissions => _permissions ??= AccountPermissions.Of([.. account.Roles.Select(name =>
-            name == AuthRole.Root ? new AuthRole(name, [], AdminPermissions.All) : view.FindRole(name)).OfType<AuthRole>()]);
+        internal AccountPermissions Permissions =>
+            _permissions ??= AccountPermissions.Of([
+                .. account
+                    .Roles.Select(name =>
+                        name == AuthRole.Root ? new AuthRole(name, [], AdminPermissions.All) : view.FindRole(name)
+                    )
+                    .OfType<AuthRole>(),
+            ]);
     }
 }

@@ -2,8 +2,14 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>A run of revisions whose times come from one leader's clock, without a step. A record holds the four fields, each an i64.</summary>
-/// <param name="IdleMs">-1 if the previous period has the same leader. Otherwise cluster time stood still for at least this long between the two.</param>
+/// <summary>
+/// A run of revisions whose times come from one leader's clock, without a step. A record holds the four fields, each an
+/// i64.
+/// </summary>
+/// <param name="IdleMs">
+/// -1 if the previous period has the same leader. Otherwise cluster time stood still for at least this long between the
+/// two.
+/// </param>
 /// <param name="ClusterTimeMs">The cluster time at which the period began.</param>
 /// <param name="TimeMs">The leader's time of day at that moment, in milliseconds since 1970.</param>
 internal readonly record struct ClockPeriod(long FirstRevision, long IdleMs, long ClusterTimeMs, long TimeMs)
@@ -13,25 +19,42 @@ internal readonly record struct ClockPeriod(long FirstRevision, long IdleMs, lon
     /// <summary>The time of day minus the cluster time.</summary>
     internal long OffsetMs => TimeMs - ClusterTimeMs;
 
-    internal static ClockPeriod? Read(ReadOnlySpan<byte> record) => record.Length == RecordBytes
+    internal static ClockPeriod? Read(ReadOnlySpan<byte> record) =>
+        record.Length == RecordBytes
         && new ClockPeriod(record.FieldAt(0), record.FieldAt(1), record.FieldAt(2), record.FieldAt(3))
-            is { FirstRevision: > 1, IdleMs: >= -1 and <= Attribution.MaxTimeMs, ClusterTimeMs: >= 0, TimeMs: > 0 and <= Attribution.MaxTimeMs } period
-        ? period : null;
+            is {
+                FirstRevision: > 1,
+                IdleMs: >= -1 and <= Attribution.MaxTimeMs,
+                ClusterTimeMs: >= 0,
+                TimeMs: > 0 and <= Attribution.MaxTimeMs
+            } period
+            ? period
+            : null;
 
     internal byte[] ToRecord() => Int64Fields.Encode(FirstRevision, IdleMs, ClusterTimeMs, TimeMs);
 }
 
-/// <summary>Where a time of day may lie: within a span of cluster time, and within a span of revisions. All bounds are inclusive.</summary>
+/// <summary>
+/// Where a time of day may lie: within a span of cluster time, and within a span of revisions. All bounds are
+/// inclusive.
+/// </summary>
 internal readonly record struct ClockBounds(long MinClusterMs, long MaxClusterMs, long MinRevision, long MaxRevision);
 
-/// <summary>The periods of the leaders' clocks, oldest first, and which of them are in doubt. Immutable and thread-safe.</summary>
-/// <remarks>If all clocks are right, the offset from cluster time is constant within a term. It grows at an election, because cluster time stands still from
-/// the old leader's last entry until then. It grows at least by the idle time that the new leader saw. Any other change means that a clock was wrong. The
-/// newest period counts as right, so a clock that was wrong for a while casts no doubt on later times.</remarks>
+/// <summary>
+/// The periods of the leaders' clocks, oldest first, and which of them are in doubt. Immutable and thread-safe.
+/// </summary>
+/// <remarks>
+/// If all clocks are right, the offset from cluster time is constant within a term. It grows at an election, because
+/// cluster time stands still from the old leader's last entry until then. It grows at least by the idle time that the
+/// new leader saw. Any other change means that a clock was wrong. The newest period counts as right, so a clock that
+/// was wrong for a while casts no doubt on later times.
+/// </remarks>
 internal sealed class ClockHistory
 {
-    /// <summary>Only an election or a step of the clock, followed by a write, adds a period. Older revisions keep their times, but cannot be found by
-    /// them.</summary>
+    /// <summary>
+    /// Only an election or a step of the clock, followed by a write, adds a period. Older revisions keep their times,
+    /// but cannot be found by them.
+    /// </summary>
     internal const int MaxPeriods = 1024;
 
     /// <summary>Clocks that differ by no more than this count as equal.</summary>
@@ -54,7 +77,9 @@ internal sealed class ClockHistory
 
     private bool[] Doubts => _doubts ??= FindDoubts();
 
-    /// <summary>For each period: its offset without the known idle times before it, and the number of elections before it.</summary>
+    /// <summary>
+    /// For each period: its offset without the known idle times before it, and the number of elections before it.
+    /// </summary>
     private (long OffsetMs, int Elections)[] Clocks => _clocks ??= FindClocks();
 
     /// <summary>Appends a period. It replaces the last one if that has no revision.</summary>
@@ -63,11 +88,16 @@ internal sealed class ClockHistory
         int removed = Periods.Length == MaxPeriods ? 0 : -1;
         if (Periods is [.., var last] && last.FirstRevision == period.FirstRevision)
         {
-            long idleMs = last.IdleMs < 0 ? period.IdleMs : Math.Min(last.IdleMs + Math.Max(0, period.IdleMs), Attribution.MaxTimeMs);
+            long idleMs =
+                last.IdleMs < 0
+                    ? period.IdleMs
+                    : Math.Min(last.IdleMs + Math.Max(0, period.IdleMs), Attribution.MaxTimeMs);
             (removed, period) = (Periods.Length - 1, period with { IdleMs = idleMs });
         }
 
-        UInt128 hash = unchecked(Hash + Hash128.Of(period.ToRecord()) - (removed < 0 ? 0 : Hash128.Of(Periods[removed].ToRecord())));
+        UInt128 hash = unchecked(
+            Hash + Hash128.Of(period.ToRecord()) - (removed < 0 ? 0 : Hash128.Of(Periods[removed].ToRecord()))
+        );
         return new ClockHistory((removed < 0 ? Periods : Periods.RemoveAt(removed)).Add(period), hash);
     }
 
@@ -75,7 +105,7 @@ internal sealed class ClockHistory
     internal bool IsInDoubt(long revision)
     {
         int after = 0;
-        for (int high = Periods.Length; after < high;)
+        for (int high = Periods.Length; after < high; )
         {
             int middle = (after + high) >> 1;
             (after, high) = Periods[middle].FirstRevision > revision ? (after, middle) : (middle + 1, high);
@@ -95,16 +125,27 @@ internal sealed class ClockHistory
 
         (int before, int after) = Around(timeMs);
         long lastRevision = after < 0 ? long.MaxValue : Periods[before + 1].FirstRevision - 1;
-        if (before >= 0 && timeMs - Periods[before].OffsetMs is var clusterMs && (after <= before + 1 || clusterMs < Periods[before + 1].ClusterTimeMs))
+        if (
+            before >= 0
+            && timeMs - Periods[before].OffsetMs is var clusterMs
+            && (after <= before + 1 || clusterMs < Periods[before + 1].ClusterTimeMs)
+        )
         {
-            return new ClockBounds(after < 0 ? EarliestIfBehind(timeMs, clusterMs, lastClusterMs) : clusterMs, clusterMs, 1, lastRevision);
+            return new ClockBounds(
+                after < 0 ? EarliestIfBehind(timeMs, clusterMs, lastClusterMs) : clusterMs,
+                clusterMs,
+                1,
+                lastRevision
+            );
         }
 
         long[] candidates = [.. Periods[Math.Max(before, 0)..(after + 1)].Select(period => timeMs - period.OffsetMs)];
         long maxRevision = Periods[after].FirstRevision - 1;
 
-        // An election raises the true offset by an unknown amount. Only an earlier clock that is not in doubt can say how low it was.
-        long maxClusterMs = before < 0 && Clocks[0].Elections != Clocks[after].Elections ? long.MaxValue : candidates.Max();
+        // An election raises the true offset by an unknown amount. Only an earlier clock that is not in doubt can say
+        // how low it was.
+        long maxClusterMs =
+            before < 0 && Clocks[0].Elections != Clocks[after].Elections ? long.MaxValue : candidates.Max();
 
         // Before the first period, no revision has a time.
         return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
@@ -112,14 +153,21 @@ internal sealed class ClockHistory
             : new ClockBounds(candidates.Min(), maxClusterMs, lastRevision, maxRevision);
     }
 
-    /// <summary>The cluster times at which the periods just before and after a time of day began, leaving out those in doubt.</summary>
+    /// <summary>
+    /// The cluster times at which the periods just before and after a time of day began, leaving out those in doubt.
+    /// </summary>
     internal (long FromMs, long UntilMs) PeriodAt(long timeMs)
     {
         (int before, int after) = Around(timeMs);
-        return (before < 0 ? long.MinValue : Periods[before].ClusterTimeMs, after < 0 ? long.MaxValue : Periods[after].ClusterTimeMs);
+        return (
+            before < 0 ? long.MinValue : Periods[before].ClusterTimeMs,
+            after < 0 ? long.MaxValue : Periods[after].ClusterTimeMs
+        );
     }
 
-    /// <summary>A time lies between the beginnings of two periods that are not in doubt. Returns their indexes, or -1.</summary>
+    /// <summary>
+    /// A time lies between the beginnings of two periods that are not in doubt. Returns their indexes, or -1.
+    /// </summary>
     private (int Before, int After) Around(long timeMs)
     {
         int before = Periods.Length - 1;
@@ -131,8 +179,10 @@ internal sealed class ClockHistory
         return (before, Array.IndexOf(Doubts, false, before + 1));
     }
 
-    /// <summary>If the newest clock contradicts the one before it, and no earlier clock confirms it, it may be the one that is behind. That matters for a time
-    /// which the earlier clock has shown, or which the newest one has not reached.</summary>
+    /// <summary>
+    /// If the newest clock contradicts the one before it, and no earlier clock confirms it, it may be the one that is
+    /// behind. That matters for a time which the earlier clock has shown, or which the newest one has not reached.
+    /// </summary>
     /// <param name="clusterMs">The cluster time of <paramref name="timeMs"/> by the newest clock.</param>
     /// <returns>The earliest cluster time that the time may mean.</returns>
     private long EarliestIfBehind(long timeMs, long clusterMs, long lastClusterMs)
@@ -146,9 +196,14 @@ internal sealed class ClockHistory
             bool isConfirmed = witness >= 0 && Clocks[last].OffsetMs - Clocks[witness].OffsetMs < errorMs / 2;
             if (errorMs > ToleranceMs && !isConfirmed && Periods[i].TimeMs <= timeMs)
             {
-                // The pause at the election may be longer than the idle time that is known. Allow for one that is as long as the error.
-                earliestMs = Math.Min(earliestMs, timeMs - Periods[i].OffsetMs < Periods[i + 1].ClusterTimeMs ? timeMs - Periods[i].OffsetMs
-                    : clusterMs > lastClusterMs ? Math.Max(Periods[last].ClusterTimeMs, clusterMs - (2 * errorMs)) : clusterMs);
+                // The pause at the election may be longer than the idle time that is known. Allow for one that is as
+                // long as the error.
+                earliestMs = Math.Min(
+                    earliestMs,
+                    timeMs - Periods[i].OffsetMs < Periods[i + 1].ClusterTimeMs ? timeMs - Periods[i].OffsetMs
+                        : clusterMs > lastClusterMs ? Math.Max(Periods[last].ClusterTimeMs, clusterMs - (2 * errorMs))
+                        : clusterMs
+                );
             }
         }
 
@@ -161,7 +216,8 @@ internal sealed class ClockHistory
         (long idleMs, int elections) = (0, 0);
         for (int i = 0; i < clocks.Length; i++)
         {
-            (idleMs, elections) = Periods[i].IdleMs < 0 ? (idleMs, elections) : (idleMs + Periods[i].IdleMs, elections + 1);
+            (idleMs, elections) =
+                Periods[i].IdleMs < 0 ? (idleMs, elections) : (idleMs + Periods[i].IdleMs, elections + 1);
             clocks[i] = (Periods[i].OffsetMs - idleMs, elections);
         }
 
@@ -174,18 +230,28 @@ internal sealed class ClockHistory
         for (int i = Periods.Length - 2, trusted = i + 1; i >= 0; i--)
         {
             long growthMs = Clocks[trusted].OffsetMs - Clocks[i].OffsetMs;
-            doubts[i] = growthMs < -ToleranceMs || (growthMs > ToleranceMs && (Clocks[i].Elections == Clocks[trusted].Elections || WasBehind(i, trusted)));
+            doubts[i] =
+                growthMs < -ToleranceMs
+                || (
+                    growthMs > ToleranceMs
+                    && (Clocks[i].Elections == Clocks[trusted].Elections || WasBehind(i, trusted))
+                );
             trusted = doubts[i] ? trusted : i;
         }
 
         return doubts;
     }
 
-    /// <summary>True if the offset fell before a period, and has about returned since. Otherwise the growth looks like a time without a leader.</summary>
+    /// <summary>
+    /// True if the offset fell before a period, and has about returned since. Otherwise the growth looks like a time
+    /// without a leader.
+    /// </summary>
     private bool WasBehind(int index, int trusted)
     {
         (long ownMs, long laterMs) = (Clocks[index].OffsetMs, Clocks[trusted].OffsetMs);
         return Clocks[Math.Max(0, index - Witnesses)..index]
-            .Any(earlier => earlier.OffsetMs > ownMs + ToleranceMs && Math.Abs(laterMs - earlier.OffsetMs) < (laterMs - ownMs) / 2);
+            .Any(earlier =>
+                earlier.OffsetMs > ownMs + ToleranceMs && Math.Abs(laterMs - earlier.OffsetMs) < (laterMs - ownMs) / 2
+            );
     }
 }

@@ -17,9 +17,11 @@ internal sealed class ClockTable : StateTable
     internal bool IsSet => _offsetMs is not null;
 
     /// <summary>The time of day for a new entry, in milliseconds since 1970; 0 if no leader has given it yet.</summary>
-    internal long TimeAt(long clusterTimeMs) => _offsetMs is { } offsetMs ? Math.Clamp(unchecked(clusterTimeMs + offsetMs), 1, Attribution.MaxTimeMs) : 0;
+    internal long TimeAt(long clusterTimeMs) =>
+        _offsetMs is { } offsetMs ? Math.Clamp(unchecked(clusterTimeMs + offsetMs), 1, Attribution.MaxTimeMs) : 0;
 
-    internal void Add(ClockPeriod period) => (_history, _offsetMs, _view) = (_history.With(period), period.OffsetMs, null);
+    internal void Add(ClockPeriod period) =>
+        (_history, _offsetMs, _view) = (_history.With(period), period.OffsetMs, null);
 
     /// <summary>Records the cluster time of a revision that leaves the history.</summary>
     internal void NoteDropped(long clusterTimeMs)
@@ -42,7 +44,10 @@ internal sealed class ClockTable : StateTable
             return IsSet && _droppedMs >= 0;
         }
 
-        if (ClockPeriod.Read(record) is not { } period || (_history.Periods is [.., var last] && period.FirstRevision <= last.FirstRevision))
+        if (
+            ClockPeriod.Read(record) is not { } period
+            || (_history.Periods is [.., var last] && period.FirstRevision <= last.FirstRevision)
+        )
         {
             return false;
         }
@@ -53,7 +58,10 @@ internal sealed class ClockTable : StateTable
 }
 
 /// <summary>The leaders' clocks as of one applied index.</summary>
-/// <remarks>Each <see cref="ClockPeriod"/> is a record. The last record is an i64: the cluster time of the newest dropped revision.</remarks>
+/// <remarks>
+/// Each <see cref="ClockPeriod"/> is a record. The last record is an i64: the cluster time of the newest dropped
+/// revision.
+/// </remarks>
 internal sealed class ClockView(ClockHistory history, long droppedMs) : TableView
 {
     internal ClockHistory History => history;
@@ -70,6 +78,11 @@ internal sealed class ClockView(ClockHistory history, long droppedMs) : TableVie
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {
         byte[] last = Int64Fields.Encode(droppedMs);
-        return Count == 0 ? [] : history.Periods.Select(period => period.ToRecord()).Append(last).Select(record => (ReadOnlyMemory<byte>)record);
+        return Count == 0
+            ? []
+            : history
+                .Periods.Select(period => period.ToRecord())
+                .Append(last)
+                .Select(record => (ReadOnlyMemory<byte>)record);
     }
 }

@@ -1,7 +1,9 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Records whether the store was compacted at revision 0. A compaction at revision 0 drops nothing. As in etcd, compacting at revision 0 succeeds
-/// once, and fails if it is repeated.</summary>
+/// <summary>
+/// Records whether the store was compacted at revision 0. A compaction at revision 0 drops nothing. As in etcd,
+/// compacting at revision 0 succeeds once, and fails if it is repeated.
+/// </summary>
 internal sealed class CompactionTable : StateTable
 {
     private static readonly CompactionView Never = new(isZeroCompacted: false);
@@ -14,7 +16,8 @@ internal sealed class CompactionTable : StateTable
 
     internal override TableView Freeze() => IsZeroCompacted ? Done : Never;
 
-    internal override bool TryRestore(ReadOnlySpan<byte> record) => !IsZeroCompacted && (IsZeroCompacted = record is [1]);
+    internal override bool TryRestore(ReadOnlySpan<byte> record) =>
+        !IsZeroCompacted && (IsZeroCompacted = record is [1]);
 }
 
 /// <summary>Holds one record (the byte 1) if the store was compacted at revision 0, and is empty otherwise.</summary>

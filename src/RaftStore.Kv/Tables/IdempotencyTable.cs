@@ -3,31 +3,44 @@ using System.Globalization;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>The results of commands that had an idempotency key. Results are never evicted early. When the table is full, new idempotency keys are
-/// rejected.</summary>
-/// <param name="leases">Tracks each session's settled idempotency keys: the keys whose results may be discarded.</param>
+/// <summary>
+/// The results of commands that had an idempotency key. Results are never evicted early. When the table is full, new
+/// idempotency keys are rejected.
+/// </summary>
+/// <param name="leases">
+/// Tracks each session's settled idempotency keys: the keys whose results may be discarded.
+/// </param>
 internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 {
     /// <summary>Maximum number of results.</summary>
     internal const int MaxCount = 1_000_000;
 
-    /// <summary>Maximum total bytes of the results. The last result to be added may take the table over this limit.</summary>
+    /// <summary>
+    /// Maximum total bytes of the results. The last result to be added may take the table over this limit.
+    /// </summary>
     internal const long MaxBytes = 256L << 20;
 
     /// <summary>The memory overhead of each result in addition to its record, in bytes.</summary>
     private const long ObjectBytes = 256;
 
-    /// <summary>How many expired results each idempotent command may evict. Eviction keeps up with new results, because each command can evict several but adds
-    /// only one.</summary>
+    /// <summary>
+    /// How many expired results each idempotent command may evict. Eviction keeps up with new results, because each
+    /// command can evict several but adds only one.
+    /// </summary>
     private const int ForgottenAtOnce = 8;
 
-    /// <summary>Maximum number of results that one command evicts after the client has acknowledged them. If a client acknowledges more results than this limit
-    /// at once, the rest stay in the table until they expire.</summary>
+    /// <summary>
+    /// Maximum number of results that one command evicts after the client has acknowledged them. If a client
+    /// acknowledges more results than this limit at once, the rest stay in the table until they expire.
+    /// </summary>
     private const int SettledAtOnce = 1000;
 
     private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
     private readonly SortedDictionary<long, (int Count, long Bytes)> _usageByAccount = [];
-    private ImmutableSortedDictionary<long, IdempotencyRecord> _results = ImmutableSortedDictionary<long, IdempotencyRecord>.Empty;
+    private ImmutableSortedDictionary<long, IdempotencyRecord> _results = ImmutableSortedDictionary<
+        long,
+        IdempotencyRecord
+    >.Empty;
     private UInt128 _sum;
     private long _storedBytes;
     private IdempotencyView? _view;
@@ -38,9 +51,14 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <summary>The memory of the results' objects, which counts towards the quota.</summary>
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
-    /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
-    /// <param name="quotaBytes">The store's quota. The stored results may use 1/16 of the quota or 1 MiB, whichever is more. The memory overhead of the
-    /// results' objects is limited separately, to the same amount.</param>
+    /// <summary>
+    /// True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole
+    /// table.
+    /// </summary>
+    /// <param name="quotaBytes">
+    /// The store's quota. The stored results may use 1/16 of the quota or 1 MiB, whichever is more. The memory overhead
+    /// of the results' objects is limited separately, to the same amount.
+    /// </param>
     internal bool IsFullFor(long account, long quotaBytes)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -96,7 +114,12 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         leases.Settle(session.Id, upTo);
         for (long sequence = upTo; sequence > Math.Max(session.SettledUpTo, upTo - SettledAtOnce); sequence--)
         {
-            if (_byKey.TryGetValue(new IdempotencyKey(account, new SessionKey(session.Id, sequence).ToString()), out long index))
+            if (
+                _byKey.TryGetValue(
+                    new IdempotencyKey(account, new SessionKey(session.Id, sequence).ToString()),
+                    out long index
+                )
+            )
             {
                 Remove(_results[index]);
             }
@@ -105,7 +128,11 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        if (IdempotencyRecord.Read(record) is not { } result || _byKey.ContainsKey(result.Key) || _results.ContainsKey(result.Index))
+        if (
+            IdempotencyRecord.Read(record) is not { } result
+            || _byKey.ContainsKey(result.Key)
+            || _results.ContainsKey(result.Index)
+        )
         {
             return false;
         }
@@ -114,16 +141,22 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         return true;
     }
 
-    /// <summary>Returns how much of the table one account may use. An account may use as much as is currently free (Choudhury and Hahne, 1998), so no account
-    /// can fill more than half of the table. Even when the table is full, every account may store a small minimum amount. If every account uses its guaranteed
-    /// minimum, the table can grow to twice its <paramref name="capacity"/>.</summary>
+    /// <summary>
+    /// Returns how much of the table one account may use. An account may use as much as is currently free (Choudhury
+    /// and Hahne, 1998), so no account can fill more than half of the table. Even when the table is full, every account
+    /// may store a small minimum amount. If every account uses its guaranteed minimum, the table can grow to twice its
+    /// <paramref name="capacity"/>.
+    /// </summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(IdempotencyRecord result)
     {
         // Check the owner: if the session has ended, its lease id may now belong to another account.
-        if (SessionKey.Parse(result.Key.Text) is { } key && leases.Find(key.Session) is { } session
-            && (result.Key.Account == 0 || session.Owner == 0 || session.Owner == result.Key.Account))
+        if (
+            SessionKey.Parse(result.Key.Text) is { } key
+            && leases.Find(key.Session) is { } session
+            && (result.Key.Account == 0 || session.Owner == 0 || session.Owner == result.Key.Account)
+        )
         {
             leases.Settle(key.Session, key.Sequence);
         }
@@ -158,21 +191,27 @@ internal readonly record struct IdempotencyKey(long Account, string Text) : ICom
     internal const int MaxLength = 64;
 
     /// <summary>True for 1 to <see cref="MaxLength"/> visible ASCII characters.</summary>
-    internal static bool IsValid(string text) => text.Length is >= 1 and <= MaxLength && !text.AsSpan().ContainsAnyExceptInRange('!', '~');
+    internal static bool IsValid(string text) =>
+        text.Length is >= 1 and <= MaxLength && !text.AsSpan().ContainsAnyExceptInRange('!', '~');
 
     /// <summary>Parses the output of <see cref="ToString"/>; null if it is malformed.</summary>
     internal static IdempotencyKey? Parse(string stored)
     {
-        IdempotencyKey key = stored.Split(' ') is [string number, string text]
-            && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long account) ? new(account, text) : new(0, stored);
+        IdempotencyKey key =
+            stored.Split(' ') is [string number, string text]
+            && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long account)
+                ? new(account, text)
+                : new(0, stored);
         return IsValid(key.Text) ? key : null;
     }
 
     /// <summary>Formats the key as snapshots store it: <c>ACCOUNT KEY</c>, or only the key for account 0.</summary>
-    public override string ToString() => Account == 0 ? Text : string.Create(CultureInfo.InvariantCulture, $"{Account} {Text}");
+    public override string ToString() =>
+        Account == 0 ? Text : string.Create(CultureInfo.InvariantCulture, $"{Account} {Text}");
 
     /// <inheritdoc/>
-    public int CompareTo(IdempotencyKey other) => Account == other.Account ? string.CompareOrdinal(Text, other.Text) : Account.CompareTo(other.Account);
+    public int CompareTo(IdempotencyKey other) =>
+        Account == other.Account ? string.CompareOrdinal(Text, other.Text) : Account.CompareTo(other.Account);
 }
 
 /// <summary>The result of a command with an idempotency key.</summary>
@@ -235,8 +274,11 @@ internal sealed class IdempotencyRecord
     /// <summary>Reads a record; null if it is invalid.</summary>
     internal static IdempotencyRecord? Read(ReadOnlySpan<byte> record)
     {
-        if (record.Length < HeaderBytes || record.Length - HeaderBytes < record[32]
-            || IdempotencyKey.Parse(Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[32]))) is not { } key)
+        if (
+            record.Length < HeaderBytes
+            || record.Length - HeaderBytes < record[32]
+            || IdempotencyKey.Parse(Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[32]))) is not { } key
+        )
         {
             return null;
         }
@@ -247,7 +289,8 @@ internal sealed class IdempotencyRecord
 }
 
 /// <summary>The remembered results as of one applied index.</summary>
-internal sealed class IdempotencyView(ImmutableSortedDictionary<long, IdempotencyRecord> results, UInt128 sum) : TableView
+internal sealed class IdempotencyView(ImmutableSortedDictionary<long, IdempotencyRecord> results, UInt128 sum)
+    : TableView
 {
     internal override uint Id => 4;
 
@@ -255,5 +298,6 @@ internal sealed class IdempotencyView(ImmutableSortedDictionary<long, Idempotenc
 
     internal override long Count => results.Count;
 
-    internal override IEnumerable<ReadOnlyMemory<byte>> Records() => results.Values.Select(result => (ReadOnlyMemory<byte>)result.Record);
+    internal override IEnumerable<ReadOnlyMemory<byte>> Records() =>
+        results.Values.Select(result => (ReadOnlyMemory<byte>)result.Record);
 }

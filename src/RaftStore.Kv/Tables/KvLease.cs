@@ -2,16 +2,25 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>A lease keeps its keys alive for at least <see cref="TtlMs"/> after each renewal. When the lease ends, its keys are deleted together.</summary>
+/// <summary>
+/// A lease keeps its keys alive for at least <see cref="TtlMs"/> after each renewal. When the lease ends, its keys are
+/// deleted together.
+/// </summary>
 /// <param name="Id">Never 0. Ids that the store chooses are positive.</param>
 /// <param name="TtlMs">How long the lease lives after each renewal, in milliseconds of cluster time.</param>
-/// <param name="RenewedMs">The cluster time at which the lease was created or last renewed, as far as the log tells.</param>
-/// <param name="IsSingleKey">True if a put with a time to live created the lease. A single-key lease belongs only to the put's key, and is removed with that
-/// key.</param>
+/// <param name="RenewedMs">
+/// The cluster time at which the lease was created or last renewed, as far as the log tells.
+/// </param>
+/// <param name="IsSingleKey">
+/// True if a put with a time to live created the lease. A single-key lease belongs only to the put's key, and is
+/// removed with that key.
+/// </param>
 public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey)
 {
-    /// <summary>The shortest time to live, in milliseconds. With a shorter TTL, a lease could expire during an election even if its holder sends renewals on
-    /// time.</summary>
+    /// <summary>
+    /// The shortest time to live, in milliseconds. With a shorter TTL, a lease could expire during an election even if
+    /// its holder sends renewals on time.
+    /// </summary>
     public const long MinTtlMs = 1000;
 
     /// <summary>The longest time to live, in milliseconds, as in etcd: 285 years.</summary>
@@ -29,18 +38,28 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The account that granted the lease; 0 if the caller was anonymous.</summary>
     public long Owner { get; init; }
 
-    /// <summary>True if the lease was opened as a session. Unlike an ordinary lease without keys, a session cannot be revoked by other users.</summary>
+    /// <summary>
+    /// True if the lease was opened as a session. Unlike an ordinary lease without keys, a session cannot be revoked by
+    /// other users.
+    /// </summary>
     public bool IsSession { get; init; }
 
-    /// <summary>If a lock request created the lease, the owner that it named, which may be empty; otherwise null. The owner is not in the claim's key, because
-    /// the key's value belongs to an election's candidate.</summary>
+    /// <summary>
+    /// If a lock request created the lease, the owner that it named, which may be empty; otherwise null. The owner is
+    /// not in the claim's key, because the key's value belongs to an election's candidate.
+    /// </summary>
     public string? LockOwner { get; init; }
 
-    /// <summary>False if the lease was created for a lock whose key has been deleted. Its holder learns of the loss when its next renewal fails.</summary>
+    /// <summary>
+    /// False if the lease was created for a lock whose key has been deleted. Its holder learns of the loss when its
+    /// next renewal fails.
+    /// </summary>
     public bool IsRenewable => LockOwner is null || HasClaim;
 
-    /// <summary>If a lock request created the lease, the token of that request's claim; otherwise 0. The lease may get other claims, which are not the
-    /// owner's.</summary>
+    /// <summary>
+    /// If a lock request created the lease, the token of that request's claim; otherwise 0. The lease may get other
+    /// claims, which are not the owner's.
+    /// </summary>
     internal long LockToken { get; init; }
 
     /// <summary>True while the claim with <see cref="LockToken"/> exists. This follows from the keys.</summary>
@@ -49,25 +68,40 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The memory of the keys and the owner, in bytes.</summary>
     internal long VariableBytes => KeySet.Bytes + (sizeof(char) * (LockOwner?.Length ?? 0));
 
-    /// <summary>True if the leader may have renewed the lease since <see cref="RenewedMs"/>, without a log entry. Such a lease cannot expire until a
-    /// <see cref="Commands.CheckpointLeasesCommand"/> gives the time of its last renewal.</summary>
+    /// <summary>
+    /// True if the leader may have renewed the lease since <see cref="RenewedMs"/>, without a log entry. Such a lease
+    /// cannot expire until a <see cref="Commands.CheckpointLeasesCommand"/> gives the time of its last renewal.
+    /// </summary>
     public bool IsRenewedInMemory { get; internal init; }
 
-    /// <summary>The lease's kind, as encoded in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
-    internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;
+    /// <summary>
+    /// The lease's kind, as encoded in snapshots and the state hash: 1 for a single-key lease, 2 for a session,
+    /// otherwise 0.
+    /// </summary>
+    internal uint Kind =>
+        IsSingleKey ? 1U
+        : IsSession ? 2U
+        : 0;
 
-    /// <summary>The sequence number up to which the session's results may have been discarded. Writes up to this sequence number must not be executed, because
-    /// they may already have run.</summary>
+    /// <summary>
+    /// The sequence number up to which the session's results may have been discarded. Writes up to this sequence number
+    /// must not be executed, because they may already have run.
+    /// </summary>
     internal long SettledUpTo { get; init; }
 
-    /// <summary>The time by which the lease is sorted in the expiry queue; see <see cref="LeaseTable"/>. This time is not replicated.</summary>
+    /// <summary>
+    /// The time by which the lease is sorted in the expiry queue; see <see cref="LeaseTable"/>. This time is not
+    /// replicated.
+    /// </summary>
     internal long QueuedExpiryMs { get; init; }
 
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= MinTtlMs and <= MaxTtlMs;
 
-    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs write permission for all its keys. If the lease is a
-    /// session, the caller must also be the session's owner or root.</summary>
+    /// <summary>
+    /// Whether a caller may renew or revoke the lease, or attach a key. The caller needs write permission for all its
+    /// keys. If the lease is a session, the caller must also be the session's owner or root.
+    /// </summary>
     public bool MayBeControlledBy(long account, AccountPermissions permissions)
     {
         if (IsSession && !IsOwnedBy(account) && !permissions.IsUnrestricted)

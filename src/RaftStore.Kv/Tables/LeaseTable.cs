@@ -4,14 +4,18 @@ using RaftStore.Kv.Locks;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only each key's lease id; the lists are rebuilt on
-/// loading.</summary>
-/// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no leader, so each new leader extends all
-/// leases. The table records when the leases were extended, and no lease expires for a grace period after that time (<see cref="LeaseExtension"/>).
-/// <para>Extending the leases does not update the expiry queue. The expiry time recorded in the queue can be earlier than a lease's real expiry time, but never
-/// later. When a lease with an outdated expiry time reaches the head of the queue, the lease is requeued with its real expiry time. A lease expires only when
-/// it is at the head of the queue with its real expiry time, so no other lease can be due earlier. All nodes expire leases in the same order, even if their
-/// expiry queues differ.</para></remarks>
+/// <summary>
+/// All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only each key's lease id; the
+/// lists are rebuilt on loading.
+/// </summary>
+/// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no
+/// leader, so each new leader extends all leases. The table records when the leases were extended, and no lease expires
+/// for a grace period after that time (<see cref="LeaseExtension"/>).
+/// <para>Extending the leases does not update the expiry queue. The expiry time recorded in the queue can be earlier
+/// than a lease's real expiry time, but never later. When a lease with an outdated expiry time reaches the head of the
+/// queue, the lease is requeued with its real expiry time. A lease expires only when it is at the head of the queue
+/// with its real expiry time, so no other lease can be due earlier. All nodes expire leases in the same order, even if
+/// their expiry queues differ.</para></remarks>
 internal sealed class LeaseTable : StateTable
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -26,12 +30,18 @@ internal sealed class LeaseTable : StateTable
     /// <inheritdoc/>
     internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesEach;
 
-    /// <summary>The extra bytes that count towards the quota: the leases' copies of their keys, their lock owners, and an overhead per lease.</summary>
+    /// <summary>
+    /// The extra bytes that count towards the quota: the leases' copies of their keys, their lock owners, and an
+    /// overhead per lease.
+    /// </summary>
     internal long ExtraBytes => _variableBytes + (_leases.Count * 128L);
 
     internal int Count => _leases.Count;
 
-    /// <summary>The earliest cluster time at which a lease may end; <see cref="long.MaxValue"/> if all leases are renewed in memory.</summary>
+    /// <summary>
+    /// The earliest cluster time at which a lease may end; <see cref="long.MaxValue"/> if all leases are renewed in
+    /// memory.
+    /// </summary>
     internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.QueuedExpiryMs;
 
     /// <summary>The Raft term in which a new leader last extended all leases; 0 if that has never happened.</summary>
@@ -43,14 +53,17 @@ internal sealed class LeaseTable : StateTable
     /// <inheritdoc cref="Store.KvStore.LeaseObserver"/>
     internal Action<KvLease, bool>? Observer { get; set; }
 
-    internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum) { MemoryBytes = StoredBytes + _variableBytes };
+    internal override TableView Freeze() =>
+        _view ??= new LeasesView(_leases, _leader, _sum) { MemoryBytes = StoredBytes + _variableBytes };
 
     /// <summary>The lease with that id; null if there is none.</summary>
     internal KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
     /// <summary>True if an account may create the given number of additional leases.</summary>
     internal bool Allow(KvLimits limits, long account, int more = 1) =>
-        limits.MaxClientLeases == 0 || more == 0 || _countOf.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
+        limits.MaxClientLeases == 0
+        || more == 0
+        || _countOf.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
 
     /// <summary>The first unused id at or above the given id.</summary>
     internal long FreeIdFrom(long id)
@@ -83,12 +96,17 @@ internal sealed class LeaseTable : StateTable
     }
 
     /// <summary>Records the cluster time of a lease's last renewal in memory, so that the lease can expire.</summary>
-    internal void Checkpoint(KvLease lease, long renewedMs) => Update(lease, renewedMs, lease.TtlMs, isRenewedInMemory: false);
+    internal void Checkpoint(KvLease lease, long renewedMs) =>
+        Update(lease, renewedMs, lease.TtlMs, isRenewedInMemory: false);
 
     /// <inheritdoc cref="Store.KvStore.FindLeasesInMemory"/>
-    internal IEnumerable<long> FindInMemory(long fromId) => _order.GetViewBetween((long.MaxValue, fromId), (long.MaxValue, long.MaxValue)).Select(it => it.Id);
+    internal IEnumerable<long> FindInMemory(long fromId) =>
+        _order.GetViewBetween((long.MaxValue, fromId), (long.MaxValue, long.MaxValue)).Select(it => it.Id);
 
-    /// <summary>Records that a session's results may be discarded, up to a sequence number. Does nothing if the session has ended.</summary>
+    /// <summary>
+    /// Records that a session's results may be discarded, up to a sequence number. Does nothing if the session has
+    /// ended.
+    /// </summary>
     /// <param name="id">The session's lease.</param>
     /// <param name="sequence">The session's results up to and including this sequence number may be discarded.</param>
     internal void Settle(long id, long sequence)
@@ -108,7 +126,10 @@ internal sealed class LeaseTable : StateTable
         _view = null;
     }
 
-    /// <summary>Removes a lease. This method does not delete the attached keys, which still refer to the removed lease until they are next changed.</summary>
+    /// <summary>
+    /// Removes a lease. This method does not delete the attached keys, which still refer to the removed lease until
+    /// they are next changed.
+    /// </summary>
     internal void Remove(KvLease lease)
     {
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
@@ -224,8 +245,12 @@ internal sealed class LeaseTable : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        // The first record, if present, says when a new leader last extended all leases. The remaining records are leases, ordered by id.
-        if (!LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease) || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored))
+        // The first record, if present, says when a new leader last extended all leases. The remaining records are
+        // leases, ordered by id.
+        if (
+            !LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease)
+            || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored)
+        )
         {
             return false;
         }
@@ -246,14 +271,20 @@ internal sealed class LeaseTable : StateTable
 
     private void Update(KvLease lease, long renewedMs, long ttlMs, bool isRenewedInMemory)
     {
-        // Skip redundant renewals. Redundant renewals are common: every write in a session renews its lease, and all entries of a batch have the same time.
+        // Skip redundant renewals. Redundant renewals are common: every write in a session renews its lease, and all
+        // entries of a batch have the same time.
         if (renewedMs <= lease.RenewedMs && ttlMs == lease.TtlMs && isRenewedInMemory == lease.IsRenewedInMemory)
         {
             return;
         }
 
         // A checkpoint can date a renewal slightly ahead, so a later renewal may have an earlier time.
-        KvLease renewed = lease with { RenewedMs = Math.Max(renewedMs, lease.RenewedMs), TtlMs = ttlMs, IsRenewedInMemory = isRenewedInMemory };
+        KvLease renewed = lease with
+        {
+            RenewedMs = Math.Max(renewedMs, lease.RenewedMs),
+            TtlMs = ttlMs,
+            IsRenewedInMemory = isRenewedInMemory,
+        };
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
         _sum = unchecked(_sum - LeasesView.HashOf(lease) + LeasesView.HashOf(renewed));
         Put(Enqueue(renewed));
@@ -279,7 +310,8 @@ internal sealed class LeaseTable : StateTable
 }
 
 /// <summary>All leases as of one applied index.</summary>
-/// <remarks>If a new leader has ever extended the leases, the first record describes the latest extension. One record per lease follows, ordered by id:
+/// <remarks>If a new leader has ever extended the leases, the first record describes the latest extension. One record
+/// per lease follows, ordered by id:
 /// <code>
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
@@ -307,8 +339,10 @@ public sealed class LeasesView : TableView
         Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]));
     }
 
-    /// <summary>The bytes charged to the quota for each lease. The charge approximates a lease's size in memory, which is larger than its size in a
-    /// snapshot.</summary>
+    /// <summary>
+    /// The bytes charged to the quota for each lease. The charge approximates a lease's size in memory, which is larger
+    /// than its size in a snapshot.
+    /// </summary>
     internal const int StoredBytesEach = 256;
 
     /// <summary>All leases, in the order of their ids.</summary>
@@ -343,21 +377,42 @@ public sealed class LeasesView : TableView
 
         foreach (KvLease lease in _leases.Values)
         {
-            record.WriteFields(lease.Id, lease.TtlMs, lease.RenewedMs, FlagsOf(lease), lease.SettledUpTo, lease.Owner, lease.LockToken);
-            yield return lease.LockOwner is null ? record : (byte[])[.. record, .. Encoding.UTF8.GetBytes(lease.LockOwner)];
+            record.WriteFields(
+                lease.Id,
+                lease.TtlMs,
+                lease.RenewedMs,
+                FlagsOf(lease),
+                lease.SettledUpTo,
+                lease.Owner,
+                lease.LockToken
+            );
+            yield return lease.LockOwner is null
+                ? record
+                : (byte[])[.. record, .. Encoding.UTF8.GetBytes(lease.LockOwner)];
         }
     }
 
     /// <summary>The hash of all replicated data of a lease, except for its keys, which are hashed separately.</summary>
     internal static UInt128 HashOf(KvLease lease)
     {
-        ulong lockOwner = lease.LockOwner is null ? 0 : unchecked((ulong)Hash128.Of(Encoding.UTF8.GetBytes(lease.LockOwner)) + (ulong)lease.LockToken);
-        return Hash128.Of(
-            [unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, FlagsOf(lease), (ulong)lease.SettledUpTo, (ulong)lease.Owner, lockOwner]);
+        ulong lockOwner = lease.LockOwner is null
+            ? 0
+            : unchecked((ulong)Hash128.Of(Encoding.UTF8.GetBytes(lease.LockOwner)) + (ulong)lease.LockToken);
+        return Hash128.Of([
+            unchecked((ulong)lease.Id),
+            (ulong)lease.TtlMs,
+            (ulong)lease.RenewedMs,
+            FlagsOf(lease),
+            (ulong)lease.SettledUpTo,
+            (ulong)lease.Owner,
+            lockOwner,
+        ]);
     }
 
-    /// <summary>Reads a snapshot record, which holds either a lease or a <see cref="LeaseExtension"/>. For an extension record, <paramref name="lease"/> is set
-    /// to null.</summary>
+    /// <summary>
+    /// Reads a snapshot record, which holds either a lease or a <see cref="LeaseExtension"/>. For an extension record,
+    /// <paramref name="lease"/> is set to null.
+    /// </summary>
     /// <returns>False if the record is invalid.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> record, out LeaseExtension leader, out KvLease? lease)
     {
@@ -377,7 +432,11 @@ public sealed class LeasesView : TableView
         long lockToken = record.FieldAt(6);
         ReadOnlySpan<byte> lockOwner = record[RecordBytes..];
         bool hasLockOwner = (kind & LockOwnerFlag) != 0;
-        if (lockOwner.Length > (hasLockOwner ? LockClaim.MaxTextBytes : 0) || !Utf8.IsValid(lockOwner) || hasLockOwner != (lockToken != 0))
+        if (
+            lockOwner.Length > (hasLockOwner ? LockClaim.MaxTextBytes : 0)
+            || !Utf8.IsValid(lockOwner)
+            || hasLockOwner != (lockToken != 0)
+        )
         {
             return false;
         }

@@ -6,7 +6,9 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A user's password login, identified by its token.</summary>
 /// <param name="Hash">The token's hash.</param>
 /// <param name="Account">The user's number.</param>
-/// <param name="SecretRevision">The auth revision at which the user's password was set; see <see cref="AuthAccount"/>.</param>
+/// <param name="SecretRevision">
+/// The auth revision at which the user's password was set; see <see cref="AuthAccount"/>.
+/// </param>
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970.</param>
 public readonly record struct LoginSession(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
 {
@@ -14,7 +16,8 @@ public readonly record struct LoginSession(UInt128 Hash, long Account, long Secr
     internal long UsedIndex { get; init; }
 
     /// <summary>False if a field is out of range.</summary>
-    internal bool IsValid => this is { Account: > AuthAccount.ClusterNumber, SecretRevision: >= 0, ExpiresMs: > 0, UsedIndex: >= 0 };
+    internal bool IsValid =>
+        this is { Account: > AuthAccount.ClusterNumber, SecretRevision: >= 0, ExpiresMs: > 0, UsedIndex: >= 0 };
 }
 
 /// <summary>All logins that have not ended.</summary>
@@ -27,7 +30,10 @@ internal sealed class LoginTable : StateTable
 
     // Each user's logins, in the order of their eviction.
     private readonly SortedDictionary<long, SortedSet<(long UsedIndex, long ExpiresMs, UInt128 Hash)>> _byAccount = [];
-    private ImmutableSortedDictionary<UInt128, LoginSession> _logins = ImmutableSortedDictionary<UInt128, LoginSession>.Empty;
+    private ImmutableSortedDictionary<UInt128, LoginSession> _logins = ImmutableSortedDictionary<
+        UInt128,
+        LoginSession
+    >.Empty;
     private UInt128 _sum;
     private LoginEvictions _evictions;
     private LoginsView? _view;
@@ -136,7 +142,9 @@ public readonly record struct LoginEvictions(long Count, long Account, int Login
 /// </remarks>
 public sealed class LoginsView : TableView
 {
-    /// <summary>The bytes charged to the quota for each login. This amount is roughly what a login takes in memory.</summary>
+    /// <summary>
+    /// The bytes charged to the quota for each login. This amount is roughly what a login takes in memory.
+    /// </summary>
     internal const int StoredBytesEach = 256;
 
     private const int RecordBytes = 48;
@@ -163,7 +171,8 @@ public sealed class LoginsView : TableView
     /// <returns>False if there is no such login, for example because it has ended.</returns>
     public bool TryFind(UInt128 hash, out LoginSession login) => _logins.TryGetValue(hash, out login);
 
-    internal override IEnumerable<ReadOnlyMemory<byte>> Records() => _logins.Values.Select(login => (ReadOnlyMemory<byte>)ToRecord(login));
+    internal override IEnumerable<ReadOnlyMemory<byte>> Records() =>
+        _logins.Values.Select(login => (ReadOnlyMemory<byte>)ToRecord(login));
 
     internal static UInt128 HashOf(LoginSession login) => Hash128.Of(ToRecord(login).AsSpan());
 
@@ -179,7 +188,8 @@ public sealed class LoginsView : TableView
             BinaryPrimitives.ReadUInt128LittleEndian(record),
             Account: record.FieldAt(2),
             SecretRevision: record.FieldAt(3),
-            ExpiresMs: record.FieldAt(4))
+            ExpiresMs: record.FieldAt(4)
+        )
         {
             UsedIndex = record.FieldAt(5),
         };

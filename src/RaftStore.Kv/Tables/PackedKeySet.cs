@@ -3,8 +3,10 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>An immutable set of keys in byte order. To avoid an object per key, the keys are packed into pages. Each key has an i32 length prefix. Adding or
-/// removing a key copies only one page.</summary>
+/// <summary>
+/// An immutable set of keys in byte order. To avoid an object per key, the keys are packed into pages. Each key has an
+/// i32 length prefix. Adding or removing a key copies only one page.
+/// </summary>
 internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
 {
     internal static readonly PackedKeySet Empty = new([], 0, 0);
@@ -12,14 +14,19 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
     /// <summary>A page with more bytes than this is split, if it has several keys.</summary>
     private const int PageBytes = 1024;
 
-    private static readonly Comparer<byte[]> ByFirstKey = Comparer<byte[]>.Create((left, right) => KeyAt(left, 0).SequenceCompareTo(KeyAt(right, 0)));
+    private static readonly Comparer<byte[]> ByFirstKey = Comparer<byte[]>.Create(
+        (left, right) => KeyAt(left, 0).SequenceCompareTo(KeyAt(right, 0))
+    );
 
     private readonly ImmutableList<byte[]> _pages;
 
-    /// <summary>The last ranges that were found to contain all keys, or null. Only a cache, so any thread may replace it.</summary>
+    /// <summary>
+    /// The last ranges that were found to contain all keys, or null. Only a cache, so any thread may replace it.
+    /// </summary>
     private RangeSet? _within;
 
-    private PackedKeySet(ImmutableList<byte[]> pages, int count, long bytes) => (_pages, Count, Bytes) = (pages, count, bytes);
+    private PackedKeySet(ImmutableList<byte[]> pages, int count, long bytes) =>
+        (_pages, Count, Bytes) = (pages, count, bytes);
 
     /// <inheritdoc/>
     public int Count { get; }
@@ -27,7 +34,10 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
     /// <summary>Bytes of all pages.</summary>
     internal long Bytes { get; }
 
-    /// <summary>True if the ranges contain every key. Takes one search for each range that has keys, however many keys that range has.</summary>
+    /// <summary>
+    /// True if the ranges contain every key. Takes one search for each range that has keys, however many keys that
+    /// range has.
+    /// </summary>
     internal bool IsWithin(RangeSet ranges)
     {
         if (Count == 0 || _within == ranges)
@@ -35,7 +45,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
             return true;
         }
 
-        for (ReadOnlySpan<byte> key = KeyAt(_pages[0], 0); !key.IsEmpty;)
+        for (ReadOnlySpan<byte> key = KeyAt(_pages[0], 0); !key.IsEmpty; )
         {
             if (ranges.Find(key) is not { } range || !range.Contains(key))
             {
@@ -66,21 +76,30 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
             half = After(page, half);
         }
 
-        ImmutableList<byte[]> pages = page.Length <= PageBytes
-            ? _pages.SetItem(number, page) : _pages.SetItem(number, page[..half]).Insert(number + 1, page[half..]);
-        return new PackedKeySet(pages, Count + 1, Bytes + added.Length) { _within = _within is { } ranges && ranges.Contains(key) ? ranges : null };
+        ImmutableList<byte[]> pages =
+            page.Length <= PageBytes
+                ? _pages.SetItem(number, page)
+                : _pages.SetItem(number, page[..half]).Insert(number + 1, page[half..]);
+        return new PackedKeySet(pages, Count + 1, Bytes + added.Length)
+        {
+            _within = _within is { } ranges && ranges.Contains(key) ? ranges : null,
+        };
     }
 
     /// <summary>Returns a copy with the key removed. The key must be in the set.</summary>
     internal PackedKeySet Remove(ReadOnlySpan<byte> key)
     {
         (int number, byte[] page, int offset) = Find(Pack(key));
-        KvInvariant.Check(offset < page.Length && KeyAt(page, offset).SequenceEqual(key), "a lease lacks one of its keys");
+        KvInvariant.Check(
+            offset < page.Length && KeyAt(page, offset).SequenceEqual(key),
+            "a lease lacks one of its keys"
+        );
         byte[] rest = [.. page.AsSpan(0, offset), .. page.AsSpan(After(page, offset))];
-        ImmutableList<byte[]> pages = rest.Length == 0 ? _pages.RemoveAt(number)
+        ImmutableList<byte[]> pages =
+            rest.Length == 0 ? _pages.RemoveAt(number)
             : number > 0 && _pages[number - 1].Length + rest.Length <= PageBytes / 2
                 ? _pages.SetItem(number - 1, [.. _pages[number - 1], .. rest]).RemoveAt(number)
-                : _pages.SetItem(number, rest);
+            : _pages.SetItem(number, rest);
         return new PackedKeySet(pages, Count - 1, Bytes - sizeof(int) - key.Length) { _within = _within };
     }
 
@@ -96,9 +115,11 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
         return packed;
     }
 
-    private static ReadOnlySpan<byte> KeyAt(byte[] page, int offset) => page.AsSpan((offset + sizeof(int))..After(page, offset));
+    private static ReadOnlySpan<byte> KeyAt(byte[] page, int offset) =>
+        page.AsSpan((offset + sizeof(int))..After(page, offset));
 
-    private static int After(byte[] page, int offset) => offset + sizeof(int) + BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(offset));
+    private static int After(byte[] page, int offset) =>
+        offset + sizeof(int) + BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(offset));
 
     private static IEnumerable<byte[]> KeysOf(byte[] page)
     {
@@ -112,7 +133,9 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
     private ReadOnlySpan<byte> FirstFrom(ReadOnlyMemory<byte> start)
     {
         (int number, byte[] page, int offset) = Find(Pack(start.Span));
-        return offset < page.Length ? KeyAt(page, offset) : number + 1 < _pages.Count ? KeyAt(_pages[number + 1], 0) : default;
+        return offset < page.Length ? KeyAt(page, offset)
+            : number + 1 < _pages.Count ? KeyAt(_pages[number + 1], 0)
+            : default;
     }
 
     /// <summary>The position of a packed key, or the position at which to insert it.</summary>

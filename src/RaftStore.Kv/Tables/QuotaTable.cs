@@ -5,20 +5,29 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A change in the usage of a quota; negative if the usage shrinks.</summary>
 internal readonly record struct QuotaUsageDelta(long Bytes, long Keys)
 {
-    /// <summary>Computes the change in usage for one key. Each size is the length of key plus value, or 0 if the key does not exist.</summary>
-    internal static QuotaUsageDelta Of(int bytesBefore, int bytesAfter) => new(bytesAfter - bytesBefore, Math.Sign(bytesAfter) - Math.Sign(bytesBefore));
+    /// <summary>
+    /// Computes the change in usage for one key. Each size is the length of key plus value, or 0 if the key does not
+    /// exist.
+    /// </summary>
+    internal static QuotaUsageDelta Of(int bytesBefore, int bytesAfter) =>
+        new(bytesAfter - bytesBefore, Math.Sign(bytesAfter) - Math.Sign(bytesBefore));
 
-    public static QuotaUsageDelta operator +(QuotaUsageDelta left, QuotaUsageDelta right) => new(left.Bytes + right.Bytes, left.Keys + right.Keys);
+    public static QuotaUsageDelta operator +(QuotaUsageDelta left, QuotaUsageDelta right) =>
+        new(left.Bytes + right.Bytes, left.Keys + right.Keys);
 }
 
 /// <summary>The quotas of prefixes, and their usage.</summary>
-/// <remarks>The quotas are sorted by prefix, and each links to its nearest enclosing quota. One binary search is enough to find all quotas that apply to a key.
-/// Writing a key only updates the quotas' usage counters, and allocates nothing. The table's immutable view is updated only when <see cref="Freeze"/> is
-/// called.</remarks>
+/// <remarks>
+/// The quotas are sorted by prefix, and each links to its nearest enclosing quota. One binary search is enough to find
+/// all quotas that apply to a key. Writing a key only updates the quotas' usage counters, and allocates nothing. The
+/// table's immutable view is updated only when <see cref="Freeze"/> is called.
+/// </remarks>
 internal sealed class QuotaTable : StateTable
 {
     /// <summary>Sorts a quota before those that enclose it.</summary>
-    internal static readonly Comparer<QuotaUsageMeter> InnermostFirst = Comparer<QuotaUsageMeter>.Create((left, right) => right.Position - left.Position);
+    internal static readonly Comparer<QuotaUsageMeter> InnermostFirst = Comparer<QuotaUsageMeter>.Create(
+        (left, right) => right.Position - left.Position
+    );
 
     private readonly List<QuotaUsageMeter> _meters = [];
     private readonly List<QuotaUsageMeter> _changed = [];
@@ -31,10 +40,13 @@ internal sealed class QuotaTable : StateTable
     internal override long StoredBytes => _storedBytes;
 
     /// <summary>The quota of exactly this prefix, or null.</summary>
-    internal PrefixQuota? Find(ReadOnlySpan<byte> prefix) => Search(prefix) is >= 0 and int position ? _meters[position].Read() : null;
+    internal PrefixQuota? Find(ReadOnlySpan<byte> prefix) =>
+        Search(prefix) is >= 0 and int position ? _meters[position].Read() : null;
 
-    /// <summary>Finds the quota with the longest matching prefix, or null. To find the other quotas that apply to the key, follow the
-    /// <see cref="QuotaUsageMeter.Outer"/> links.</summary>
+    /// <summary>
+    /// Finds the quota with the longest matching prefix, or null. To find the other quotas that apply to the key,
+    /// follow the <see cref="QuotaUsageMeter.Outer"/> links.
+    /// </summary>
     internal QuotaUsageMeter? Innermost(ReadOnlySpan<byte> key)
     {
         int position = Search(key);
@@ -77,7 +89,9 @@ internal sealed class QuotaTable : StateTable
     /// <summary>A running count of the calls of <see cref="Set"/>. Not replicated.</summary>
     internal long LimitChanges { get; private set; }
 
-    /// <summary>Adds or replaces a quota, including its usage. Setting a quota that has no limits removes the prefix's quota.</summary>
+    /// <summary>
+    /// Adds or replaces a quota, including its usage. Setting a quota that has no limits removes the prefix's quota.
+    /// </summary>
     internal void Set(PrefixQuota quota)
     {
         Freeze();
@@ -116,7 +130,10 @@ internal sealed class QuotaTable : StateTable
             foreach (QuotaUsageMeter meter in _changed)
             {
                 PrefixQuota quota = meter.Read();
-                (all, hash) = (all.SetItem(meter.Position, quota), unchecked(hash - all[meter.Position].Hash() + quota.Hash()));
+                (all, hash) = (
+                    all.SetItem(meter.Position, quota),
+                    unchecked(hash - all[meter.Position].Hash() + quota.Hash())
+                );
                 meter.IsChanged = false;
             }
 
@@ -129,7 +146,12 @@ internal sealed class QuotaTable : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        if (PrefixQuota.Read(ref record) is not { } quota || !record.IsEmpty || Count == PrefixQuota.MaxCount || Search(quota.Prefix.Span) != ~Count)
+        if (
+            PrefixQuota.Read(ref record) is not { } quota
+            || !record.IsEmpty
+            || Count == PrefixQuota.MaxCount
+            || Search(quota.Prefix.Span) != ~Count
+        )
         {
             return false;
         }
@@ -142,7 +164,7 @@ internal sealed class QuotaTable : StateTable
     private int Search(ReadOnlySpan<byte> prefix)
     {
         int low = 0;
-        for (int high = _meters.Count; low < high;)
+        for (int high = _meters.Count; low < high; )
         {
             int middle = (low + high) >> 1;
             int order = _meters[middle].Prefix.Span.SequenceCompareTo(prefix);
@@ -158,8 +180,10 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Finds the innermost quota of a key, given the key's insertion point in the sorted list.</summary>
-    /// <remarks>In sorted order, all strings with the same prefix are adjacent. A quota that covers the key must either sort immediately before the key, or
-    /// enclose the quota that does.</remarks>
+    /// <remarks>
+    /// In sorted order, all strings with the same prefix are adjacent. A quota that covers the key must either sort
+    /// immediately before the key, or enclose the quota that does.
+    /// </remarks>
     private QuotaUsageMeter? Enclosing(int position, ReadOnlySpan<byte> key)
     {
         QuotaUsageMeter? meter = position > 0 ? _meters[position - 1] : null;
@@ -198,9 +222,12 @@ internal sealed class QuotaTable : StateTable
         /// <summary>True if the table's view is out of date for this quota.</summary>
         internal bool IsChanged { get; set; }
 
-        /// <summary>True if the change fits the limits. A decrease always fits, so that a prefix over its quota can shrink.</summary>
-        internal bool Allows(QuotaUsageDelta growth)
-            => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
+        /// <summary>
+        /// True if the change fits the limits. A decrease always fits, so that a prefix over its quota can shrink.
+        /// </summary>
+        internal bool Allows(QuotaUsageDelta growth) =>
+            (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes)
+            && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
 
         internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, Refusals = Refusals };
     }
@@ -223,10 +250,20 @@ public sealed class QuotasView : TableView
 
     internal override long Count => Items.Count;
 
-    /// <summary>Returns a copy with all usage set to 0. The copy describes only the configured limits, so writing keys does not change its hash.</summary>
+    /// <summary>
+    /// Returns a copy with all usage set to 0. The copy describes only the configured limits, so writing keys does not
+    /// change its hash.
+    /// </summary>
     internal QuotasView WithoutUsage()
     {
-        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0, Reserved = 0 });
+        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota =>
+            quota with
+            {
+                UsedBytes = 0,
+                UsedKeys = 0,
+                Reserved = 0,
+            }
+        );
         return new QuotasView(limits, limits.Aggregate(UInt128.Zero, (sum, quota) => unchecked(sum + quota.Hash())));
     }
 

@@ -4,7 +4,8 @@ namespace RaftStore.Kv.Tables;
 internal sealed class RulesVersionTable : StateTable
 {
     /// <summary>Why data from before <see cref="RulesVersion.Oldest"/> is refused, and what to do.</summary>
-    internal const string TooOld = "An older version of RaftStore wrote this data, and this version cannot use it. Nothing was changed. If that was "
+    internal const string TooOld =
+        "An older version of RaftStore wrote this data, and this version cannot use it. Nothing was changed. If that was "
         + "1.0.0-rc.1 or later, run the older version and kvctl snapshot save, then kvctl snapshot restore of this version. "
         + "See 'Older data' in docs/upgrades.md.";
 
@@ -19,15 +20,20 @@ internal sealed class RulesVersionTable : StateTable
     /// <inheritdoc/>
     internal override long StoredBytes => 0;
 
-    /// <summary>The version that the header of a snapshot or of a list of changes names. It follows the state's rules, so that the previous build can read
-    /// the file until an upgrade is finalized.</summary>
+    /// <summary>
+    /// The version that the header of a snapshot or of a list of changes names. It follows the state's rules, so that
+    /// the previous build can read the file until an upgrade is finalized.
+    /// </summary>
     internal static uint FormatOf(TableViews tables)
     {
         RulesVersion rules = tables.Get<RulesVersionView>().Version;
         return (uint)(rules == RulesVersion.None ? RulesVersion.Oldest : rules);
     }
 
-    /// <summary>Checks the version in a header. This must come first, because the records of another version may have any layout.</summary>
+    /// <summary>
+    /// Checks the version in a header. This must come first, because the records of another version may have any
+    /// layout.
+    /// </summary>
     /// <param name="oldest">The oldest version that the reader accepts.</param>
     /// <exception cref="FormatException">The version is older than that, or newer than this build.</exception>
     internal static void CheckFormat(uint format, RulesVersion oldest)
@@ -43,11 +49,16 @@ internal sealed class RulesVersionTable : StateTable
         }
     }
 
-    /// <summary>Checks that a restored state has rules. Only the empty state from before a log's first command has none.</summary>
+    /// <summary>
+    /// Checks that a restored state has rules. Only the empty state from before a log's first command has none.
+    /// </summary>
     /// <exception cref="FormatException">The state has data, but no rules.</exception>
     internal static void RequireRules(StateTableSet tables, bool hasKeys)
     {
-        if (tables.Get<RulesVersionTable>().Version == RulesVersion.None && (hasKeys || !tables.Freeze().Equals(new StateTableSet().Freeze())))
+        if (
+            tables.Get<RulesVersionTable>().Version == RulesVersion.None
+            && (hasKeys || !tables.Freeze().Equals(new StateTableSet().Freeze()))
+        )
         {
             throw new FormatException("The state has data, but no rules version.");
         }

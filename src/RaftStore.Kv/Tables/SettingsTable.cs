@@ -17,8 +17,7 @@ internal sealed class SettingsTable : StateTable
             field = value;
             _view = new SettingsView(value);
         }
-    }
-        = KvLimits.Default;
+    } = KvLimits.Default;
 
     /// <inheritdoc/>
     /// <remarks>There is a fixed number of settings, so they do not count towards the quota.</remarks>
@@ -48,7 +47,8 @@ internal sealed class SettingsTable : StateTable
 }
 
 /// <summary>The cluster's settings as of one applied index.</summary>
-/// <remarks>One record per setting, ordered by id. A setting with an id above <see cref="AlwaysStored"/> is omitted while it has its default value:
+/// <remarks>One record per setting, ordered by id. A setting with an id above <see cref="AlwaysStored"/> is omitted
+/// while it has its default value:
 /// <code>
 /// 0  u32  the setting's id
 /// 4  i64  its value
@@ -58,8 +58,10 @@ public sealed class SettingsView : TableView
 {
     internal const int RecordBytes = 12;
 
-    /// <summary>The highest id of the settings that are always stored. Settings with higher ids are stored only if they differ from their defaults,
-    /// so a new setting changes neither state hashes nor snapshots until it is used.</summary>
+    /// <summary>
+    /// The highest id of the settings that are always stored. Settings with higher ids are stored only if they differ
+    /// from their defaults, so a new setting changes neither state hashes nor snapshots until it is used.
+    /// </summary>
     internal const int AlwaysStored = 8;
 
     internal SettingsView(KvLimits limits)
@@ -79,7 +81,9 @@ public sealed class SettingsView : TableView
     internal override long Count => Stored.Count();
 
     private IEnumerable<KvSetting> Stored =>
-        KvSetting.All.Where(setting => setting.Id <= AlwaysStored || setting.ValueIn(Limits) != setting.ValueIn(KvLimits.Default));
+        KvSetting.All.Where(setting =>
+            setting.Id <= AlwaysStored || setting.ValueIn(Limits) != setting.ValueIn(KvLimits.Default)
+        );
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {

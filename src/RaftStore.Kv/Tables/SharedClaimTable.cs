@@ -3,8 +3,11 @@ using RaftStore.Kv.Locks;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>The claims that several lock requests share, each with the log index of the last of them. Only that request may withdraw the claim (ADR 48).
-/// The claim's key cannot hold this fact, because a repeated request must not make a revision.</summary>
+/// <summary>
+/// The claims that several lock requests share, each with the log index of the last of them. Only that request may
+/// withdraw the claim (ADR 48). The claim's key cannot hold this fact, because a repeated request must not make a
+/// revision.
+/// </summary>
 internal sealed class SharedClaimTable : StateTable
 {
     private SharedClaimsView _view = new(ImmutableSortedDictionary<(long Token, long Lease), long>.Empty, sum: 0);
@@ -19,7 +22,10 @@ internal sealed class SharedClaimTable : StateTable
     internal void Set(long token, long lease, long request)
     {
         Remove(token, lease);
-        _view = new SharedClaimsView(_view.Requests.Add((token, lease), request), unchecked(_view.Hash + HashOf(token, lease, request)));
+        _view = new SharedClaimsView(
+            _view.Requests.Add((token, lease), request),
+            unchecked(_view.Hash + HashOf(token, lease, request))
+        );
     }
 
     /// <summary>Forgets a claim that has ended.</summary>
@@ -27,7 +33,10 @@ internal sealed class SharedClaimTable : StateTable
     {
         if (_view.Requests.TryGetValue((token, lease), out long request))
         {
-            _view = new SharedClaimsView(_view.Requests.Remove((token, lease)), unchecked(_view.Hash - HashOf(token, lease, request)));
+            _view = new SharedClaimsView(
+                _view.Requests.Remove((token, lease)),
+                unchecked(_view.Hash - HashOf(token, lease, request))
+            );
         }
     }
 
@@ -47,10 +56,14 @@ internal sealed class SharedClaimTable : StateTable
         return token > 0 && lease != 0 && request > 0;
     }
 
-    private static UInt128 HashOf(long token, long lease, long request) => Hash128.Of([(ulong)token, unchecked((ulong)lease), (ulong)request]);
+    private static UInt128 HashOf(long token, long lease, long request) =>
+        Hash128.Of([(ulong)token, unchecked((ulong)lease), (ulong)request]);
 }
 
-/// <summary>The shared claims as of one applied index. Each record is three i64: the claim's token, its lease, and the last request's log index.</summary>
+/// <summary>
+/// The shared claims as of one applied index. Each record is three i64: the claim's token, its lease, and the last
+/// request's log index.
+/// </summary>
 public sealed class SharedClaimsView : TableView
 {
     internal const int RecordBytes = 24;
@@ -69,7 +82,9 @@ public sealed class SharedClaimsView : TableView
 
     internal override long Count => Requests.Count;
 
-    /// <summary>The log index of the last request that found a claim in the queue; 0 if only its creator has asked for it.</summary>
+    /// <summary>
+    /// The log index of the last request that found a claim in the queue; 0 if only its creator has asked for it.
+    /// </summary>
     public long LastRequestOf(LockClaim claim) => Requests.GetValueOrDefault((claim.Token, claim.Lease));
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()

@@ -9,11 +9,19 @@ internal sealed class TableViews : IEquatable<TableViews>
         Hash = 0;
         foreach (TableView table in Filled)
         {
-            Hash = Hash128.Of([(ulong)(Hash >> 64), (ulong)(Hash & ulong.MaxValue), table.Id, (ulong)(table.Hash >> 64), (ulong)(table.Hash & ulong.MaxValue)]);
+            Hash = Hash128.Of([
+                (ulong)(Hash >> 64),
+                (ulong)(Hash & ulong.MaxValue),
+                table.Id,
+                (ulong)(table.Hash >> 64),
+                (ulong)(table.Hash & ulong.MaxValue),
+            ]);
         }
     }
 
-    /// <summary>Creates a placeholder that holds only the expected hash of the tables, as read from a snapshot header.</summary>
+    /// <summary>
+    /// Creates a placeholder that holds only the expected hash of the tables, as read from a snapshot header.
+    /// </summary>
     internal TableViews(UInt128 hash)
     {
         All = [];
@@ -23,8 +31,10 @@ internal sealed class TableViews : IEquatable<TableViews>
     /// <summary>The views, in the order of <see cref="StateTableSet"/>.</summary>
     internal TableView[] All { get; }
 
-    /// <summary>The tables that are not empty. Empty tables are left out of state hashes and snapshots, so a new kind of table changes neither until it is
-    /// used.</summary>
+    /// <summary>
+    /// The tables that are not empty. Empty tables are left out of state hashes and snapshots, so a new kind of table
+    /// changes neither until it is used.
+    /// </summary>
     internal IEnumerable<TableView> Filled => All.Where(table => table.Count > 0);
 
     /// <summary>A hash over the hashes of all non-empty tables.</summary>

@@ -7,12 +7,16 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
 public static class BootstrapCodec
 {
-    /// <summary>Maximum message length in bytes. Even with the longest names and addresses, a message that lists the maximum number of members
-    /// (<see cref="MaxInitialMembers"/>) is under half this length.</summary>
+    /// <summary>
+    /// Maximum message length in bytes. Even with the longest names and addresses, a message that lists the maximum
+    /// number of members (<see cref="MaxInitialMembers"/>) is under half this length.
+    /// </summary>
     public const int MaxLengthBytes = 32 << 10;
 
-    /// <summary>Maximum number of initial members. Every initial member becomes a voter, and a cluster with more voters than this limit is
-    /// impractical.</summary>
+    /// <summary>
+    /// Maximum number of initial members. Every initial member becomes a voter, and a cluster with more voters than
+    /// this limit is impractical.
+    /// </summary>
     public const int MaxInitialMembers = 31;
 
     /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>
@@ -21,19 +25,21 @@ public static class BootstrapCodec
     /// <summary>Encodes a status as a <see cref="BootstrapMessage"/>.</summary>
     public static byte[] Encode(BootstrapStatus status)
     {
-        return ProtobufMessages.Encode(new BootstrapMessage
-        {
-            From = status.From,
-            To = status.To,
-            Incarnation = status.Incarnation,
-            Sequence = (ulong)status.Sequence,
-            Challenge = status.Challenge,
-            Echo = status.Echo,
-            ClusterId = status.Cluster.Value,
-            Formed = status.IsFormed,
-            InitialMembers = InitialClusterMember.Of(status.InitialMembers),
-            Met = [.. status.Met],
-        });
+        return ProtobufMessages.Encode(
+            new BootstrapMessage
+            {
+                From = status.From,
+                To = status.To,
+                Incarnation = status.Incarnation,
+                Sequence = (ulong)status.Sequence,
+                Challenge = status.Challenge,
+                Echo = status.Echo,
+                ClusterId = status.Cluster.Value,
+                Formed = status.IsFormed,
+                InitialMembers = InitialClusterMember.Of(status.InitialMembers),
+                Met = [.. status.Met],
+            }
+        );
     }
 
     /// <summary>Decodes a status and checks every length in it.</summary>
@@ -60,15 +66,21 @@ public static class BootstrapCodec
             Sequence = (long)message.Sequence,
             Challenge = message.Challenge,
             Echo = message.Echo,
-            InitialMembers = InitialCluster.Create(message.InitialMembers.Select(member => (member.Name, member.PeerAddress))),
+            InitialMembers = InitialCluster.Create(
+                message.InitialMembers.Select(member => (member.Name, member.PeerAddress))
+            ),
             Cluster = new ClusterId(message.ClusterId),
             IsFormed = message.Formed,
             Met = message.Met,
         };
     }
 
-    /// <summary>Decodes a status that was received from <paramref name="sender"/>, and verifies the sender name in the status.</summary>
-    /// <exception cref="HandshakeException">The bytes are malformed, or the status names another node as its sender.</exception>
+    /// <summary>
+    /// Decodes a status that was received from <paramref name="sender"/>, and verifies the sender name in the status.
+    /// </summary>
+    /// <exception cref="HandshakeException">
+    /// The bytes are malformed, or the status names another node as its sender.
+    /// </exception>
     public static BootstrapStatus DecodeFrom(string sender, ReadOnlySpan<byte> bytes)
     {
         BootstrapStatus status = TryDecode(bytes, out string? error)
@@ -95,7 +107,10 @@ public static class BootstrapCodec
             return $"it lists {message.InitialMembers.Length} initial members, and {message.Met.Length} as met, but only 1 to {MaxInitialMembers} are allowed";
         }
 
-        bool areMembersValid = message.InitialMembers.All(member => IsName(member.Name) && member.PeerAddress.Length is > 0 and <= MaxAddressLength)
+        bool areMembersValid =
+            message.InitialMembers.All(member =>
+                IsName(member.Name) && member.PeerAddress.Length is > 0 and <= MaxAddressLength
+            )
             && message.InitialMembers.Select(member => member.Name).Distinct().Count() == message.InitialMembers.Length;
         if (!areMembersValid || !message.Met.All(IsName))
         {

@@ -1,7 +1,10 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The bootstrap state of one other initial member. Each time the peer restarts, this node sends it a new random number, called the challenge. Only
-/// messages that echo the challenge are trusted. A delayed message from before the peer's restart cannot echo the new challenge.</summary>
+/// <summary>
+/// The bootstrap state of one other initial member. Each time the peer restarts, this node sends it a new random
+/// number, called the challenge. Only messages that echo the challenge are trusted. A delayed message from before the
+/// peer's restart cannot echo the new challenge.
+/// </summary>
 internal sealed class BootstrapPeer(Member member)
 {
     private ulong _incarnation;
@@ -58,7 +61,9 @@ internal sealed class BootstrapPeer(Member member)
     }
 
     private static bool Differs(BootstrapStatus before, BootstrapStatus now) =>
-        before.Cluster != now.Cluster || before.IsFormed != now.IsFormed || before.Met.Length != now.Met.Length
+        before.Cluster != now.Cluster
+        || before.IsFormed != now.IsFormed
+        || before.Met.Length != now.Met.Length
         || !InitialCluster.AreEqual(before.InitialMembers, now.InitialMembers);
 
     /// <summary>Draws a number for a field in which 0 means none.</summary>
@@ -68,8 +73,7 @@ internal sealed class BootstrapPeer(Member member)
         do
         {
             value = random();
-        }
-        while (value == 0);
+        } while (value == 0);
         return value;
     }
 }

@@ -1,19 +1,32 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Explains in one sentence why a cluster is not formed yet, for status, health and the log. If there are several problems, one that needs an
-/// operator's action is reported first.</summary>
+/// <summary>
+/// Explains in one sentence why a cluster is not formed yet, for status, health and the log. If there are several
+/// problems, one that needs an operator's action is reported first.
+/// </summary>
 internal static class BootstrapReport
 {
     /// <summary>An initial member is reported as missing after this long (several rounds) without a message.</summary>
     private const long SilentAfterMs = 3000;
 
-    public static string Describe(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity, long nowMs) =>
+    public static string Describe(
+        string name,
+        Configuration initialMembers,
+        ImmutableArray<BootstrapPeer> others,
+        NodeIdentity? identity,
+        long nowMs
+    ) =>
         DescribeMismatch(name, initialMembers, others, identity)
         ?? DescribeMissing(others, nowMs)
         ?? DescribeUnmet(initialMembers, others)
         ?? DescribeConfirmations(name, initialMembers, others, identity);
 
-    private static string? DescribeMismatch(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity)
+    private static string? DescribeMismatch(
+        string name,
+        Configuration initialMembers,
+        ImmutableArray<BootstrapPeer> others,
+        NodeIdentity? identity
+    )
     {
         foreach (BootstrapPeer other in others)
         {
@@ -28,7 +41,10 @@ internal static class BootstrapReport
                     + " correct this node's --cluster, or add it there with kvctl member add. A restored cluster adds it by itself";
             }
 
-            if (InitialCluster.DescribeDifference(initialMembers, status.InitialMembers, name, other.Member.Name) is { } difference)
+            if (
+                InitialCluster.DescribeDifference(initialMembers, status.InitialMembers, name, other.Member.Name) is
+                { } difference
+            )
             {
                 return $"the lists of initial members differ: {difference}; start both with the same --cluster";
             }
@@ -69,7 +85,12 @@ internal static class BootstrapReport
         return null;
     }
 
-    private static string DescribeConfirmations(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity)
+    private static string DescribeConfirmations(
+        string name,
+        Configuration initialMembers,
+        ImmutableArray<BootstrapPeer> others,
+        NodeIdentity? identity
+    )
     {
         string coordinator = initialMembers.Voters[0].Name;
         if (coordinator != name)
@@ -79,7 +100,9 @@ internal static class BootstrapReport
                 : $"this node has confirmed cluster {identity.Cluster}; waiting for {coordinator} to get every initial member's confirmation";
         }
 
-        IEnumerable<string> open = others.Where(other => identity is null || other.Verified!.Cluster != identity.Cluster).Select(other => other.Member.Name);
+        IEnumerable<string> open = others
+            .Where(other => identity is null || other.Verified!.Cluster != identity.Cluster)
+            .Select(other => other.Member.Name);
         return $"all initial members have met; waiting for {string.Join(", ", open)} to confirm";
     }
 }

@@ -2,8 +2,11 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Tracks a node from its start until it belongs to a cluster. This class decides what the node does after each round of discovery, and responds to
-/// probes. The class does no I/O and reads no clock: the caller writes the identities, and sends the messages and join requests. Thread-safe.</summary>
+/// <summary>
+/// Tracks a node from its start until it belongs to a cluster. This class decides what the node does after each round
+/// of discovery, and responds to probes. The class does no I/O and reads no clock: the caller writes the identities,
+/// and sends the messages and join requests. Thread-safe.
+/// </summary>
 public sealed class BootstrapState
 {
     private readonly Lock _gate = new();
@@ -28,7 +31,8 @@ public sealed class BootstrapState
         _discovery = discovery;
         _identity = identity;
 
-        // A formed node still responds to initial members that were offline. A node that restarted during bootstrap continues with the member list on its disk.
+        // A formed node still responds to initial members that were offline. A node that restarted during bootstrap
+        // continues with the member list on its disk.
         bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || discovery is not null);
         _initialMembers = hasOwnList ? ListOf(identity!) : configured;
         if (identity is { State: BootstrapPhase.Forming })
@@ -49,7 +53,10 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Describes this node to the sender of a probe. During discovery, this method also records the sender as a candidate.</summary>
+    /// <summary>
+    /// Describes this node to the sender of a probe. During discovery, this method also records the sender as a
+    /// candidate.
+    /// </summary>
     /// <param name="senderAddress">The sender's advertised peer address; may be empty.</param>
     public PeerInfo RespondToProbe(string sender, string senderAddress, long nowMs)
     {
@@ -68,10 +75,23 @@ public sealed class BootstrapState
             if (_discovery is not null && _identity is null)
             {
                 (Configuration? choice, bool isFirm) = _discovery.RespondToProbe(sender, senderAddress, nowMs);
-                return _self with { Stage = NodeStage.Discovering, Expect = _discovery.Expect, InitialMembers = choice, IsFirm = isFirm };
+                return _self with
+                {
+                    Stage = NodeStage.Discovering,
+                    Expect = _discovery.Expect,
+                    InitialMembers = choice,
+                    IsFirm = isFirm,
+                };
             }
 
-            return _initialMembers is null ? _self : _self with { Stage = NodeStage.Forming, InitialMembers = _initialMembers, IsFirm = true };
+            return _initialMembers is null
+                ? _self
+                : _self with
+                {
+                    Stage = NodeStage.Forming,
+                    InitialMembers = _initialMembers,
+                    IsFirm = true,
+                };
         }
     }
 
@@ -97,8 +117,10 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the bootstrap protocol has stopped writing to disk. This node forgets its list of
-    /// initial members, unless the list is already on disk.</summary>
+    /// <summary>
+    /// Call this after <see cref="BootstrapTransition.Abort"/>, once the bootstrap protocol has stopped writing to
+    /// disk. This node forgets its list of initial members, unless the list is already on disk.
+    /// </summary>
     public void BootstrapAborted()
     {
         lock (_gate)
@@ -141,16 +163,25 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>The list with which a member responds to initial members. To keep it short, it omits all read replicas except the member itself. That one is
-    /// not marked as a read replica, because bootstrap messages cannot carry the flag.</summary>
-    public static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
-        .Where(member => !member.IsReadReplica || member.Id == identity.Node).Select(member => member with { IsReadReplica = false }));
+    /// <summary>
+    /// The list with which a member responds to initial members. To keep it short, it omits all read replicas except
+    /// the member itself. That one is not marked as a read replica, because bootstrap messages cannot carry the flag.
+    /// </summary>
+    public static Configuration ListOf(NodeIdentity identity) =>
+        new(
+            identity
+                .InitialMembers.Members.Where(member => !member.IsReadReplica || member.Id == identity.Node)
+                .Select(member => member with { IsReadReplica = false })
+        );
 }
 
 /// <summary>What the caller of <see cref="BootstrapState.Handle"/> must do next.</summary>
 public enum BootstrapTransition
 {
-    /// <summary>Start the next round. A node that is joining a cluster should also try any new addresses that discovery has found.</summary>
+    /// <summary>
+    /// Start the next round. A node that is joining a cluster should also try any new addresses that discovery has
+    /// found.
+    /// </summary>
     None,
 
     /// <summary>Start the bootstrap protocol with <see cref="BootstrapState.InitialMembers"/>.</summary>

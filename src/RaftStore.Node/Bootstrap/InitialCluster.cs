@@ -1,23 +1,34 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Turns the initial members in <c>--cluster</c> into a configuration. Only this class assigns the initial members' ids.</summary>
+/// <summary>
+/// Turns the initial members in <c>--cluster</c> into a configuration. Only this class assigns the initial members'
+/// ids.
+/// </summary>
 public static class InitialCluster
 {
-    /// <summary>Sorts the members by name (ordinal) and assigns the ids 1…n, so that the ids do not depend on the order of the list.</summary>
+    /// <summary>
+    /// Sorts the members by name (ordinal) and assigns the ids 1…n, so that the ids do not depend on the order of the
+    /// list.
+    /// </summary>
     /// <exception cref="ArgumentException">There is no initial member, or a name occurs twice.</exception>
     public static Configuration Create(IEnumerable<(string Name, string PeerAddress)> initialMembers)
     {
         uint id = 0;
-        return new Configuration(initialMembers
-            .OrderBy(member => member.Name, StringComparer.Ordinal)
-            .Select(member => new Member(new NodeId(++id), member.Name, member.PeerAddress, ClientAddress: "")));
+        return new Configuration(
+            initialMembers
+                .OrderBy(member => member.Name, StringComparer.Ordinal)
+                .Select(member => new Member(new NodeId(++id), member.Name, member.PeerAddress, ClientAddress: ""))
+        );
     }
 
     /// <summary>The member with the given name, or null.</summary>
-    public static Member? FindByName(this Configuration members, string name) => members.Voters.FirstOrDefault(member => member.Name == name);
+    public static Member? FindByName(this Configuration members, string name) =>
+        members.Voters.FirstOrDefault(member => member.Name == name);
 
-    /// <summary>True if both configurations have the same initial members at the same peer addresses. Client addresses are ignored, because <c>--cluster</c>
-    /// does not specify them.</summary>
+    /// <summary>
+    /// True if both configurations have the same initial members at the same peer addresses. Client addresses are
+    /// ignored, because <c>--cluster</c> does not specify them.
+    /// </summary>
     public static bool AreEqual(Configuration one, Configuration other) =>
         ReferenceEquals(one, other) || DescribeDifference(one, other, "this", "the other") is null;
 

@@ -2,29 +2,44 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Discovers the initial members or an existing cluster through DNS, for a node with an empty data directory. All initial members end up with the same
-/// list. This class does no I/O and reads no clock: the caller sends the probes. Thread-safe.</summary>
+/// <summary>
+/// Discovers the initial members or an existing cluster through DNS, for a node with an empty data directory. All
+/// initial members end up with the same list. This class does no I/O and reads no clock: the caller sends the probes.
+/// Thread-safe.
+/// </summary>
 /// <remarks>
-/// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each probed node responds with
-/// the list of initial members that it proposes, called its <em>choice</em>. If any known node has committed to a choice, this node adopts the same choice. If
-/// no node has committed yet, this node sorts the known nodes by name and chooses the first <see cref="Expect"/> nodes. A node commits to its choice (becomes
-/// <em>firm</em>) once all known nodes agree with that choice. A node counts only the responses to probe rounds that began after it made its choice. A node
-/// must commit to its choice before it runs <see cref="BootstrapProtocol"/>.</para>
-/// <para><b>Two nodes cannot bootstrap with different member lists once either has probed the other.</b> Suppose that node A probes node B, and commits to a
-/// member list in that same round. Node A commits only if B reported the same list, so B could choose a different list only after the probe. Node B also
-/// learned about node A from the probe. Before committing to a different list, node B must probe all known nodes, including node A. Node A keeps reporting its
-/// committed list, so node B can never get all nodes to agree on a different one. ADR 10 has the full argument and its limits.</para>
+/// <para>
+/// In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed
+/// it. Each probed node responds with the list of initial members that it proposes, called its <em>choice</em>. If any
+/// known node has committed to a choice, this node adopts the same choice. If no node has committed yet, this node
+/// sorts the known nodes by name and chooses the first <see cref="Expect"/> nodes. A node commits to its choice
+/// (becomes <em>firm</em>) once all known nodes agree with that choice. A node counts only the responses to probe
+/// rounds that began after it made its choice. A node must commit to its choice before it runs
+/// <see cref="BootstrapProtocol"/>.
+/// </para>
+/// <para>
+/// <b>Two nodes cannot bootstrap with different member lists once either has probed the other.</b> Suppose that node A
+/// probes node B, and commits to a member list in that same round. Node A commits only if B reported the same list, so
+/// B could choose a different list only after the probe. Node B also learned about node A from the probe. Before
+/// committing to a different list, node B must probe all known nodes, including node A. Node A keeps reporting its
+/// committed list, so node B can never get all nodes to agree on a different one. ADR 10 has the full argument and its
+/// limits.
+/// </para>
 /// </remarks>
 public sealed class PeerDiscovery
 {
     /// <summary>The maximum number of nodes to probe in a round: far more than a cluster can have.</summary>
     public const int MaxProbed = 64;
 
-    /// <summary>A node is forgotten if DNS no longer lists it and it has been silent for this many milliseconds.</summary>
+    /// <summary>
+    /// A node is forgotten if DNS no longer lists it and it has been silent for this many milliseconds.
+    /// </summary>
     public const long ForgottenAfterMs = 60_000;
 
-    /// <summary>If an initial member disagrees or is silent for this many rounds, this node withdraws its committed member list and restarts
-    /// discovery.</summary>
+    /// <summary>
+    /// If an initial member disagrees or is silent for this many rounds, this node withdraws its committed member list
+    /// and restarts discovery.
+    /// </summary>
     private const int MaxDissentingRounds = 3;
 
     private readonly Lock _gate = new();
@@ -54,8 +69,10 @@ public sealed class PeerDiscovery
     /// <summary>The number of initial members; 0 for a node that only joins.</summary>
     public int Expect => _expect;
 
-    /// <summary>Returns this node's proposed list of initial members, and whether this node has committed to the list. Records the sender as a
-    /// candidate.</summary>
+    /// <summary>
+    /// Returns this node's proposed list of initial members, and whether this node has committed to the list. Records
+    /// the sender as a candidate.
+    /// </summary>
     /// <param name="peerAddress">The sender's advertised peer address; may be empty.</param>
     public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string peerAddress, long nowMs)
     {
@@ -70,8 +87,10 @@ public sealed class PeerDiscovery
         }
     }
 
-    /// <summary>Makes this node's choice of initial members permanent. Call this method after the list of initial members has been written to the data
-    /// directory.</summary>
+    /// <summary>
+    /// Makes this node's choice of initial members permanent. Call this method after the list of initial members has
+    /// been written to the data directory.
+    /// </summary>
     public void Pin(Configuration initialMembers)
     {
         lock (_gate)
@@ -91,11 +110,14 @@ public sealed class PeerDiscovery
                 candidate.WasProbed = true;
             }
 
-            return [.. listed
-                .Concat(_known.Values.Select(candidate => candidate.Address))
-                .Where(address => address != _peerAddress)
-                .Distinct()
-                .Take(MaxProbed)];
+            return
+            [
+                .. listed
+                    .Concat(_known.Values.Select(candidate => candidate.Address))
+                    .Where(address => address != _peerAddress)
+                    .Distinct()
+                    .Take(MaxProbed),
+            ];
         }
     }
 
@@ -103,14 +125,22 @@ public sealed class PeerDiscovery
     /// <param name="results">The result for each address from <see cref="AddressesToProbe"/>.</param>
     /// <param name="listed">The addresses that DNS lists, host:port.</param>
     /// <param name="error">Why the DNS lookup failed; empty if it succeeded.</param>
-    public DiscoveryStep CompleteRound(IReadOnlyList<ProbeResult> results, IReadOnlyCollection<string> listed, string error, long nowMs)
+    public DiscoveryStep CompleteRound(
+        IReadOnlyList<ProbeResult> results,
+        IReadOnlyCollection<string> listed,
+        string error,
+        long nowMs
+    )
     {
         lock (_gate)
         {
-            PeerInfo[] others = [.. results
-                .Where(result => result.Node is { } node && node.Incarnation != _incarnation)
-                .Select(result => result.Node!)
-                .DistinctBy(node => (node.Name, node.Incarnation))];
+            PeerInfo[] others =
+            [
+                .. results
+                    .Where(result => result.Node is { } node && node.Incarnation != _incarnation)
+                    .Select(result => result.Node!)
+                    .DistinctBy(node => (node.Name, node.Incarnation)),
+            ];
             Learn(results, listed, nowMs);
             return DecideIfFormed(others, nowMs) ?? DecideChoice(others, results, error);
         }
@@ -131,14 +161,23 @@ public sealed class PeerDiscovery
             }
             else if (_known.Count < MaxProbed || _known.ContainsKey(node.Name))
             {
-                _known[node.Name] =
-                    new DiscoveredPeer(node.PeerAddress.Length > 0 ? node.PeerAddress : result.Address, nowMs) { Node = node, WasProbed = true };
+                _known[node.Name] = new DiscoveredPeer(
+                    node.PeerAddress.Length > 0 ? node.PeerAddress : result.Address,
+                    nowMs
+                )
+                {
+                    Node = node,
+                    WasProbed = true,
+                };
             }
         }
 
-        string[] forgotten = [.. _known
-            .Where(pair => nowMs - pair.Value.HeardMs > ForgottenAfterMs && !listed.Contains(pair.Value.Address))
-            .Select(pair => pair.Key)];
+        string[] forgotten =
+        [
+            .. _known
+                .Where(pair => nowMs - pair.Value.HeardMs > ForgottenAfterMs && !listed.Contains(pair.Value.Address))
+                .Select(pair => pair.Key),
+        ];
         foreach (string name in forgotten)
         {
             _known.Remove(name);
@@ -156,15 +195,17 @@ public sealed class PeerDiscovery
 
         if (formed.Select(node => node.Cluster).Distinct().Count() > 1)
         {
-            return Wait($"nodes of different clusters respond: "
-                + $"{string.Join(", ", formed.Select(node => $"{node.Name} ({node.PeerAddress}) of {node.Cluster}"))}. Remove those from DNS "
-                + $"that do not belong there");
+            return Wait(
+                $"nodes of different clusters respond: "
+                    + $"{string.Join(", ", formed.Select(node => $"{node.Name} ({node.PeerAddress}) of {node.Cluster}"))}. Remove those from DNS "
+                    + $"that do not belong there"
+            );
         }
 
         if (_isFirm)
         {
-            // This node must abort its own bootstrap before it can join the existing cluster. Remember the existing cluster's members, because they may
-            // disappear from DNS while this node aborts its bootstrap.
+            // This node must abort its own bootstrap before it can join the existing cluster. Remember the existing
+            // cluster's members, because they may disappear from DNS while this node aborts its bootstrap.
             foreach (PeerInfo member in formed.Where(member => member.PeerAddress.Length > 0))
             {
                 _known[member.Name] = new DiscoveredPeer(member.PeerAddress, nowMs) { Node = member };
@@ -176,8 +217,12 @@ public sealed class PeerDiscovery
         // The decision to join is permanent, because the cluster may add this node at any moment from now on.
         _joins = true;
         _choice = null;
-        return new DiscoveryStep(DiscoveryAction.Join, $"cluster {formed[0].Cluster} is formed; asking it to add this node", null,
-            [.. formed.Select(node => node.ClientAddress).Where(url => url.Length > 0).Order(StringComparer.Ordinal)]);
+        return new DiscoveryStep(
+            DiscoveryAction.Join,
+            $"cluster {formed[0].Cluster} is formed; asking it to add this node",
+            null,
+            [.. formed.Select(node => node.ClientAddress).Where(url => url.Length > 0).Order(StringComparer.Ordinal)]
+        );
     }
 
     private DiscoveryStep DecideChoice(PeerInfo[] others, IReadOnlyList<ProbeResult> results, string error)
@@ -194,7 +239,9 @@ public sealed class PeerDiscovery
 
         if (_expect == 0)
         {
-            return Wait($"no node of a formed cluster responds{(error.Length > 0 ? $" ({error})" : "")}; without --bootstrap-expect this node only joins");
+            return Wait(
+                $"no node of a formed cluster responds{(error.Length > 0 ? $" ({error})" : "")}; without --bootstrap-expect this node only joins"
+            );
         }
 
         if (DescribeConflict(others) is { } conflict)
@@ -213,12 +260,15 @@ public sealed class PeerDiscovery
         ProbeResult? silent = results.FirstOrDefault(result => result.Node is null or { Stage: NodeStage.Unknown });
         if (silent is not null)
         {
-            return Wait($"{DescribeFound("")}; {silent.Address} does not respond ({silent.Error.TrimEnd('.')}). Every node that DNS lists must respond "
-                + $"before a cluster is bootstrapped");
+            return Wait(
+                $"{DescribeFound("")}; {silent.Address} does not respond ({silent.Error.TrimEnd('.')}). Every node that DNS lists must respond "
+                    + $"before a cluster is bootstrapped"
+            );
         }
 
-        PeerInfo? dissenter = others.FirstOrDefault(node => IsCandidate(node)
-            && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice)));
+        PeerInfo? dissenter = others.FirstOrDefault(node =>
+            IsCandidate(node) && (node.InitialMembers is null || !InitialCluster.AreEqual(node.InitialMembers, choice))
+        );
         if (isNew || dissenter is not null || _known.Values.Any(candidate => !candidate.WasProbed))
         {
             return Wait($"{DescribeFound("")}; waiting for {dissenter?.Name ?? "all"} to agree");
@@ -226,7 +276,9 @@ public sealed class PeerDiscovery
 
         if (choice.FindByName(_name) is null)
         {
-            return Wait($"waiting for {string.Join(", ", choice.Voters.Select(member => member.Name))} to bootstrap the cluster; this node will then join it");
+            return Wait(
+                $"waiting for {string.Join(", ", choice.Voters.Select(member => member.Name))} to bootstrap the cluster; this node will then join it"
+            );
         }
 
         _isFirm = true;
@@ -236,30 +288,53 @@ public sealed class PeerDiscovery
 
     private DiscoveryStep DecideIfFirm(PeerInfo[] others)
     {
-        bool agrees = _choice!.Voters.All(member => member.Name == _name
-            || others.Any(node => node.Name == member.Name
-                && (node.Stage == NodeStage.Formed || (node.InitialMembers is { } choice && InitialCluster.AreEqual(choice, _choice)))));
+        bool agrees = _choice!.Voters.All(member =>
+            member.Name == _name
+            || others.Any(node =>
+                node.Name == member.Name
+                && (
+                    node.Stage == NodeStage.Formed
+                    || (node.InitialMembers is { } choice && InitialCluster.AreEqual(choice, _choice))
+                )
+            )
+        );
         _dissentingRounds = agrees ? 0 : _dissentingRounds + 1;
-        return _isPinned || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
+        return _isPinned || _dissentingRounds < MaxDissentingRounds
+            ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice)
+            : Release();
     }
 
-    /// <summary>Withdraws this node's commitment to its list of initial members. The withdrawn list remains this node's choice until the bootstrap is
-    /// aborted.</summary>
+    /// <summary>
+    /// Withdraws this node's commitment to its list of initial members. The withdrawn list remains this node's choice
+    /// until the bootstrap is aborted.
+    /// </summary>
     private DiscoveryStep Release()
     {
         _isFirm = false;
         _dissentingRounds = 0;
-        return new DiscoveryStep(DiscoveryAction.Release, "an initial member has a different list, or no longer responds; starting again", null);
+        return new DiscoveryStep(
+            DiscoveryAction.Release,
+            "an initial member has a different list, or no longer responds; starting again",
+            null
+        );
     }
 
     private string? DescribeConflict(PeerInfo[] others)
     {
         foreach (PeerInfo node in others)
         {
-            if (node.Name == _name || others.Any(other => other.Name == node.Name && other.Incarnation != node.Incarnation))
+            if (
+                node.Name == _name
+                || others.Any(other => other.Name == node.Name && other.Incarnation != node.Incarnation)
+            )
             {
-                string where = string.Join(" and ",
-                    others.Where(other => other.Name == node.Name).Select(other => other.PeerAddress).Concat(node.Name == _name ? [_peerAddress] : []));
+                string where = string.Join(
+                    " and ",
+                    others
+                        .Where(other => other.Name == node.Name)
+                        .Select(other => other.PeerAddress)
+                        .Concat(node.Name == _name ? [_peerAddress] : [])
+                );
                 return $"two nodes call themselves {node.Name}, at {where}: give every node its own --name";
             }
 
@@ -278,28 +353,42 @@ public sealed class PeerDiscovery
         Configuration? firm = others
             .Where(node => node.InitialMembers is not null && (node.IsFirm || node.Stage == NodeStage.Forming))
             .Select(node => node.InitialMembers!)
-            .MinBy(initialMembers => string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")), StringComparer.Ordinal);
+            .MinBy(
+                initialMembers =>
+                    string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
+                StringComparer.Ordinal
+            );
         if (firm is not null)
         {
             return firm;
         }
 
-        (string Name, string PeerAddress)[] all = [.. _known
-            .Where(pair => pair.Value.IsEligible)
-            .Select(pair => (pair.Key, pair.Value.Address))
-            .Append((_name, _peerAddress))
-            .OrderBy(member => member.Item1, StringComparer.Ordinal)];
+        (string Name, string PeerAddress)[] all =
+        [
+            .. _known
+                .Where(pair => pair.Value.IsEligible)
+                .Select(pair => (pair.Key, pair.Value.Address))
+                .Append((_name, _peerAddress))
+                .OrderBy(member => member.Item1, StringComparer.Ordinal),
+        ];
         return all.Length < _expect ? null : InitialCluster.Create(all.Take(_expect));
     }
 
     private string DescribeFound(string error)
     {
-        string[] names = [.. _known.Where(pair => pair.Value.IsEligible).Select(pair => $"{pair.Key} ({pair.Value.Address})")
-            .Append($"{_name} ({_peerAddress})").Order(StringComparer.Ordinal)];
+        string[] names =
+        [
+            .. _known
+                .Where(pair => pair.Value.IsEligible)
+                .Select(pair => $"{pair.Key} ({pair.Value.Address})")
+                .Append($"{_name} ({_peerAddress})")
+                .Order(StringComparer.Ordinal),
+        ];
         return $"found {names.Length} of {_expect}: {string.Join(", ", names)}{(error.Length > 0 ? $"; {error}" : "")}";
     }
 
-    private static bool IsCandidate(PeerInfo node) => node.Stage == NodeStage.Forming || (node.Stage == NodeStage.Discovering && node.Expect > 0);
+    private static bool IsCandidate(PeerInfo node) =>
+        node.Stage == NodeStage.Forming || (node.Stage == NodeStage.Discovering && node.Expect > 0);
 
     private static DiscoveryStep Wait(string detail) => new(DiscoveryAction.Wait, detail, null);
 
@@ -335,7 +424,9 @@ public enum DiscoveryAction
     /// <summary>Bootstrap a cluster of <see cref="DiscoveryStep.InitialMembers"/>, or continue doing so.</summary>
     Bootstrap,
 
-    /// <summary>Abort the bootstrap. If the list of initial members is already durable, call <see cref="PeerDiscovery.Pin"/>.</summary>
+    /// <summary>
+    /// Abort the bootstrap. If the list of initial members is already durable, call <see cref="PeerDiscovery.Pin"/>.
+    /// </summary>
     Release,
 
     /// <summary>Ask the cluster at <see cref="DiscoveryStep.Clients"/> to add this node.</summary>
@@ -346,4 +437,9 @@ public enum DiscoveryAction
 /// <param name="Detail">The state of discovery in one sentence.</param>
 /// <param name="InitialMembers">Set for <see cref="DiscoveryAction.Bootstrap"/>.</param>
 /// <param name="Clients">Set for <see cref="DiscoveryAction.Join"/>: URLs of members.</param>
-public sealed record DiscoveryStep(DiscoveryAction Action, string Detail, Configuration? InitialMembers, ImmutableArray<string> Clients = default);
+public sealed record DiscoveryStep(
+    DiscoveryAction Action,
+    string Detail,
+    Configuration? InitialMembers,
+    ImmutableArray<string> Clients = default
+);

@@ -32,19 +32,27 @@ public sealed record PeerInfo
     /// <summary>The value of <c>--bootstrap-expect</c>; 0 if it is not set.</summary>
     public int Expect { get; init; }
 
-    /// <summary>The initial members that the node has chosen; null if the node has discovered too few nodes to choose.</summary>
+    /// <summary>
+    /// The initial members that the node has chosen; null if the node has discovered too few nodes to choose.
+    /// </summary>
     public Configuration? InitialMembers { get; init; }
 
-    /// <summary>True if the node has committed to its choice of <see cref="InitialMembers"/>. After committing, a node changes its member list only if other
-    /// nodes disagree with the list.</summary>
+    /// <summary>
+    /// True if the node has committed to its choice of <see cref="InitialMembers"/>. After committing, a node changes
+    /// its member list only if other nodes disagree with the list.
+    /// </summary>
     public bool IsFirm { get; init; }
 
-    /// <summary>The machine's addresses on which the node does not listen, because they belong to the other IP family (IPv4 or IPv6). DNS may list an address
-    /// even though the node does not listen on it.</summary>
+    /// <summary>
+    /// The machine's addresses on which the node does not listen, because they belong to the other IP family (IPv4 or
+    /// IPv6). DNS may list an address even though the node does not listen on it.
+    /// </summary>
     public IReadOnlyList<string> UnboundAddresses { get; init; } = [];
 
-    /// <summary>True if the probe's sender should join this node's cluster: an operator has added it as a learner, or the cluster was restored
-    /// without it.</summary>
+    /// <summary>
+    /// True if the probe's sender should join this node's cluster: an operator has added it as a learner, or the
+    /// cluster was restored without it.
+    /// </summary>
     public bool ExpectsSender { get; init; }
 
     /// <summary>The newest rules version that the node supports.</summary>

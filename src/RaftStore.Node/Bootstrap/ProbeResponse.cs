@@ -37,13 +37,17 @@ public static class ProbeResponse
             throw HandshakeRules.ToException(response);
         }
 
-        bool isValid = NodeName.IsValid(response.Name)
+        bool isValid =
+            NodeName.IsValid(response.Name)
             && response.ClientAddress.Length <= HandshakeRules.MaxClientAddressLength
             && response.PeerAddress.Length <= BootstrapCodec.MaxAddressLength
             && response.Expect <= BootstrapCodec.MaxInitialMembers
             && response.InitialMembers.Length <= BootstrapCodec.MaxInitialMembers
-            && response.InitialMembers.All(member => NodeName.IsValid(member.Name) && member.PeerAddress.Length is > 0 and <= BootstrapCodec.MaxAddressLength)
-            && response.InitialMembers.Select(member => member.Name).Distinct().Count() == response.InitialMembers.Length;
+            && response.InitialMembers.All(member =>
+                NodeName.IsValid(member.Name) && member.PeerAddress.Length is > 0 and <= BootstrapCodec.MaxAddressLength
+            )
+            && response.InitialMembers.Select(member => member.Name).Distinct().Count()
+                == response.InitialMembers.Length;
         if (!isValid)
         {
             throw new HandshakeException("the response has no name, or something in it is too long or duplicated");
@@ -60,9 +64,12 @@ public static class ProbeResponse
             ClientAddress = response.ClientAddress,
             Instance = response.Instance,
             Expect = (int)response.Expect,
-            InitialMembers = response.InitialMembers.Length == 0
-                ? null
-                : InitialCluster.Create(response.InitialMembers.Select(member => (member.Name, member.PeerAddress))),
+            InitialMembers =
+                response.InitialMembers.Length == 0
+                    ? null
+                    : InitialCluster.Create(
+                        response.InitialMembers.Select(member => (member.Name, member.PeerAddress))
+                    ),
             IsFirm = response.Firm,
             UnboundAddresses = response.UnboundAddresses,
             ExpectsSender = response.ExpectsSender,

@@ -6,11 +6,15 @@ namespace RaftStore.Node.Codec;
 /// <summary>Encodes and decodes forwarded commands and their results.</summary>
 internal static class ForwardCodec
 {
-    /// <summary>The maximum size of a frame with several commands or results, in bytes. A larger command or result gets its own frame.</summary>
+    /// <summary>
+    /// The maximum size of a frame with several commands or results, in bytes. A larger command or result gets its own
+    /// frame.
+    /// </summary>
     public const int FrameBytes = 256 << 10;
 
     /// <summary>The maximum command length in bytes: a command must fit into one log batch.</summary>
-    public const int MaxCommandBytes = EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes - EntryOrigin.LengthBytes;
+    public const int MaxCommandBytes =
+        EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes - EntryOrigin.LengthBytes;
 
     /// <summary>The length of a sampled command's trace context in a frame, in bytes.</summary>
     public const int TraceBytes = sizeof(uint) + TraceIdBytes + SpanIdBytes;
@@ -27,14 +31,17 @@ internal static class ForwardCodec
     public static int BytesOf(ReadOnlyMemory<byte> command) => CommandHeaderBytes + command.Length;
 
     /// <summary>A result's length in a frame, in bytes.</summary>
-    public static int BytesOf(in ForwardedResult result)
-        => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
+    public static int BytesOf(in ForwardedResult result) =>
+        ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
     /// <summary>Encodes commands.</summary>
-    /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Pass no spans unless the receiver accepts trace
-    /// contexts.</param>
+    /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Pass no
+    /// spans unless the receiver accepts trace contexts.</param>
     public static PeerFrame Encode(
-        FrameEnvelope envelope, ReadOnlySpan<ForwardedCommand> commands, ReadOnlySpan<(int Position, ActivityContext Parent)> traces = default)
+        FrameEnvelope envelope,
+        ReadOnlySpan<ForwardedCommand> commands,
+        ReadOnlySpan<(int Position, ActivityContext Parent)> traces = default
+    )
     {
         int length = traces.Length * TraceBytes;
         foreach (ref readonly ForwardedCommand command in commands)
@@ -64,7 +71,11 @@ internal static class ForwardCodec
 
     public static PeerFrame Encode(FrameEnvelope envelope, ForwardStatusRequest query)
     {
-        FrameWriter writer = new(FrameKind.ForwardStatusRequest, envelope, sizeof(uint) + (query.Ids.Count * sizeof(ulong)));
+        FrameWriter writer = new(
+            FrameKind.ForwardStatusRequest,
+            envelope,
+            sizeof(uint) + (query.Ids.Count * sizeof(ulong))
+        );
         writer.UInt32((uint)query.Ids.Count);
         foreach (ulong id in query.Ids)
         {
@@ -78,7 +89,11 @@ internal static class ForwardCodec
     /// <param name="kind"><see cref="FrameKind.ForwardQueryResponse"/> if the results are being resent.</param>
     /// <param name="appliedIndex">See <see cref="ForwardResponse.AppliedIndex"/>.</param>
     public static PeerFrame Encode(
-        FrameEnvelope envelope, ReadOnlySpan<ForwardedResult> results, FrameKind kind = FrameKind.ForwardResponse, long appliedIndex = 0)
+        FrameEnvelope envelope,
+        ReadOnlySpan<ForwardedResult> results,
+        FrameKind kind = FrameKind.ForwardResponse,
+        long appliedIndex = 0
+    )
     {
         int length = appliedIndex > 0 ? sizeof(long) : 0;
         foreach (ref readonly ForwardedResult result in results)
@@ -112,7 +127,11 @@ internal static class ForwardCodec
     public static ForwardRequest? DecodeRequest(FrameEnvelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
-        if (count == 0 || count > (uint)(reader.Remaining / CommandHeaderBytes) || (count > 1 && reader.Remaining > FrameBytes))
+        if (
+            count == 0
+            || count > (uint)(reader.Remaining / CommandHeaderBytes)
+            || (count > 1 && reader.Remaining > FrameBytes)
+        )
         {
             return null;
         }
@@ -129,7 +148,12 @@ internal static class ForwardCodec
                 return null;
             }
 
-            commands[i] = new ForwardedCommand(id, timeoutMs & ~RecordsOriginBit, command, RecordsOrigin: timeoutMs >= RecordsOriginBit);
+            commands[i] = new ForwardedCommand(
+                id,
+                timeoutMs & ~RecordsOriginBit,
+                command,
+                RecordsOrigin: timeoutMs >= RecordsOriginBit
+            );
         }
 
         commandBytes -= reader.Remaining;
@@ -139,20 +163,30 @@ internal static class ForwardCodec
             uint position = reader.UInt32();
             ReadOnlySpan<byte> traceId = reader.Bytes(TraceIdBytes).Span;
             ReadOnlySpan<byte> spanId = reader.Bytes(SpanIdBytes).Span;
-            if (reader.IsBroken || position >= count || !(traces ??= []).TryAdd(commands[position].Id, SampledContext(traceId, spanId)))
+            if (
+                reader.IsBroken
+                || position >= count
+                || !(traces ??= []).TryAdd(commands[position].Id, SampledContext(traceId, spanId))
+            )
             {
                 return null;
             }
         }
 
-        return reader.IsComplete ? new ForwardRequest(envelope.From, envelope.To, envelope.Term, commands, commandBytes) { Traces = traces } : null;
+        return reader.IsComplete
+            ? new ForwardRequest(envelope.From, envelope.To, envelope.Term, commands, commandBytes) { Traces = traces }
+            : null;
     }
 
     /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
     public static ForwardResponse? DecodeResponse(FrameEnvelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
-        if (count == 0 || count > (uint)(reader.Remaining / ResultHeaderBytes) || (count > 1 && reader.Remaining > FrameBytes + sizeof(long)))
+        if (
+            count == 0
+            || count > (uint)(reader.Remaining / ResultHeaderBytes)
+            || (count > 1 && reader.Remaining > FrameBytes + sizeof(long))
+        )
         {
             return null;
         }
@@ -164,9 +198,10 @@ internal static class ForwardCodec
             ForwardOutcome outcome = (ForwardOutcome)reader.Byte();
             ReadOnlyMemory<byte> bytes = reader.Bytes(reader.UInt32());
             KvResult result = default;
-            bool isValid = outcome == ForwardOutcome.Applied
-                ? KvResult.TryRead(bytes.Span, out result)
-                : outcome <= ForwardOutcome.LowOnMemory && bytes.IsEmpty;
+            bool isValid =
+                outcome == ForwardOutcome.Applied
+                    ? KvResult.TryRead(bytes.Span, out result)
+                    : outcome <= ForwardOutcome.LowOnMemory && bytes.IsEmpty;
             if (reader.IsBroken || !isValid)
             {
                 return null;
@@ -176,7 +211,9 @@ internal static class ForwardCodec
         }
 
         long appliedIndex = reader.Remaining > 0 ? reader.Number(1) : 0;
-        return reader.IsComplete ? new ForwardResponse(envelope.From, envelope.To, envelope.Term, results) { AppliedIndex = appliedIndex } : null;
+        return reader.IsComplete
+            ? new ForwardResponse(envelope.From, envelope.To, envelope.Term, results) { AppliedIndex = appliedIndex }
+            : null;
     }
 
     /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
@@ -198,5 +235,10 @@ internal static class ForwardCodec
     }
 
     private static ActivityContext SampledContext(ReadOnlySpan<byte> traceId, ReadOnlySpan<byte> spanId) =>
-        new(ActivityTraceId.CreateFromBytes(traceId), ActivitySpanId.CreateFromBytes(spanId), ActivityTraceFlags.Recorded, isRemote: true);
+        new(
+            ActivityTraceId.CreateFromBytes(traceId),
+            ActivitySpanId.CreateFromBytes(spanId),
+            ActivityTraceFlags.Recorded,
+            isRemote: true
+        );
 }

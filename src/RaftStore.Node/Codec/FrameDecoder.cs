@@ -3,8 +3,10 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Decodes and validates frames. Every decoded message is well-formed, names the connected peer as its sender, and is addressed to this node. The
-/// decoder checks lengths before it allocates, and never throws on bad input.</summary>
+/// <summary>
+/// Decodes and validates frames. Every decoded message is well-formed, names the connected peer as its sender, and is
+/// addressed to this node. The decoder checks lengths before it allocates, and never throws on bad input.
+/// </summary>
 /// <param name="cluster">This node's cluster; frames from other clusters are refused.</param>
 internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
 {
@@ -53,7 +55,12 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         }
 
         FrameReader reader = new(head[PeerFrames.HeaderBytes..]);
-        FrameEnvelope envelope = new(new ClusterId(reader.UInt64()), new NodeId(reader.UInt32()), new NodeId(reader.UInt32()), reader.Number());
+        FrameEnvelope envelope = new(
+            new ClusterId(reader.UInt64()),
+            new NodeId(reader.UInt32()),
+            new NodeId(reader.UInt32()),
+            reader.Number()
+        );
         if (reader.IsBroken || envelope.Cluster != cluster || envelope.From != peer || envelope.To != self)
         {
             return $"a {kind} of cluster {envelope.Cluster} from {envelope.From} to {envelope.To} came from {peer} to {self} of cluster {cluster}";
@@ -65,7 +72,10 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             return $"{tail.Length} bytes follow the head of a {kind}";
         }
 
-        message = kind == FrameKind.AppendEntries ? DecodeAppend(envelope, ref reader, tail, out string? error) : Decode(kind, envelope, ref reader, out error);
+        message =
+            kind == FrameKind.AppendEntries
+                ? DecodeAppend(envelope, ref reader, tail, out string? error)
+                : Decode(kind, envelope, ref reader, out error);
         return error;
     }
 
@@ -74,19 +84,49 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         (_, NodeId from, NodeId to, long term) = envelope;
         Message? message = kind switch
         {
-            FrameKind.Heartbeat => new Heartbeat(from, to, term, reader.Number(), reader.Number(), reader.Number(-1), reader.Number(), reader.Number())
+            FrameKind.Heartbeat => new Heartbeat(
+                from,
+                to,
+                term,
+                reader.Number(),
+                reader.Number(),
+                reader.Number(-1),
+                reader.Number(),
+                reader.Number()
+            )
             {
                 IsCommitStalled = reader.Bool(),
                 LeaderTimeMs = reader.Number(),
             },
-            FrameKind.HeartbeatResponse => new HeartbeatResponse(from, to, term, reader.Number(), reader.Number(), reader.Number())
+            FrameKind.HeartbeatResponse => new HeartbeatResponse(
+                from,
+                to,
+                term,
+                reader.Number(),
+                reader.Number(),
+                reader.Number()
+            )
             {
                 Capacity = new Capacity(reader.Bool(), reader.Bool()),
                 MayLead = reader.Bool(),
             },
-            FrameKind.AppendEntriesResponse => new AppendEntriesResponse(from, to, term, reader.Bool(), reader.Number(), reader.Number(), reader.Entry()),
+            FrameKind.AppendEntriesResponse => new AppendEntriesResponse(
+                from,
+                to,
+                term,
+                reader.Bool(),
+                reader.Number(),
+                reader.Number(),
+                reader.Entry()
+            ),
             FrameKind.ReadIndexRequest => new ReadIndexRequest(from, to, term, new ReadId(reader.Number())),
-            FrameKind.ReadIndexResponse => new ReadIndexResponse(from, to, term, new ReadId(reader.Number()), reader.Number(-1))
+            FrameKind.ReadIndexResponse => new ReadIndexResponse(
+                from,
+                to,
+                term,
+                new ReadId(reader.Number()),
+                reader.Number(-1)
+            )
             {
                 LeaderTimeMs = reader.Number(),
             },
@@ -95,12 +135,24 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             FrameKind.VoteRequest => new VoteRequest(from, to, term, reader.Entry(), reader.Bool()),
             FrameKind.VoteResponse => new VoteResponse(from, to, term, reader.Bool()),
             FrameKind.InstallSnapshot => SnapshotChunkCodec.Decode(envelope, ref reader),
-            FrameKind.InstallSnapshotResponse => new InstallSnapshotResponse(from, to, term, reader.Entry(), reader.Number()) { IsChecking = reader.Bool() },
+            FrameKind.InstallSnapshotResponse => new InstallSnapshotResponse(
+                from,
+                to,
+                term,
+                reader.Entry(),
+                reader.Number()
+            )
+            {
+                IsChecking = reader.Bool(),
+            },
             FrameKind.TimeoutNow => new TimeoutNow(from, to, term),
             FrameKind.RoundTripProbe => new RoundTripProbe(from, to, term, reader.Number()),
             FrameKind.RoundTripResponse => DecodeRoundTripResponse(envelope, ref reader),
             FrameKind.ForwardRequest => ForwardCodec.DecodeRequest(envelope, ref reader),
-            FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
+            FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(
+                envelope,
+                ref reader
+            ),
             FrameKind.ForwardStatusRequest => ForwardCodec.DecodeQuery(envelope, ref reader),
             FrameKind.StateHash => StateHashCodec.Decode(envelope, ref reader),
             FrameKind.LeaseRequest => LeaseCodec.DecodeRequest(envelope, ref reader),
@@ -116,7 +168,12 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         return isValid ? message : null;
     }
 
-    private static AppendEntries? DecodeAppend(FrameEnvelope envelope, ref FrameReader reader, ReadOnlyMemory<byte> tail, out string? error)
+    private static AppendEntries? DecodeAppend(
+        FrameEnvelope envelope,
+        ref FrameReader reader,
+        ReadOnlyMemory<byte> tail,
+        out string? error
+    )
     {
         EntryId previous = reader.Entry();
         long leaderCommit = reader.Number();
@@ -128,10 +185,18 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         }
 
         ImmutableArray<EntryBatch> batches = DecodeBatches(envelope.Term, previous, (int)count, tail, out error);
-        return error is null ? new AppendEntries(envelope.From, envelope.To, envelope.Term, previous, batches, leaderCommit) : null;
+        return error is null
+            ? new AppendEntries(envelope.From, envelope.To, envelope.Term, previous, batches, leaderCommit)
+            : null;
     }
 
-    private static ImmutableArray<EntryBatch> DecodeBatches(long term, EntryId previous, int count, ReadOnlyMemory<byte> tail, out string? error)
+    private static ImmutableArray<EntryBatch> DecodeBatches(
+        long term,
+        EntryId previous,
+        int count,
+        ReadOnlyMemory<byte> tail,
+        out string? error
+    )
     {
         error = null;
         ImmutableArray<EntryBatch>.Builder batches = ImmutableArray.CreateBuilder<EntryBatch>(count);
@@ -149,8 +214,13 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
                 return default;
             }
 
-            if (batch.FirstIndex != previous.Index + 1 || batch.Term < previous.Term || batch.Term > term || batch.LastIndex > FrameReader.MaxNumber
-                || batch.ClusterTimeMs > FrameReader.MaxNumber)
+            if (
+                batch.FirstIndex != previous.Index + 1
+                || batch.Term < previous.Term
+                || batch.Term > term
+                || batch.LastIndex > FrameReader.MaxNumber
+                || batch.ClusterTimeMs > FrameReader.MaxNumber
+            )
             {
                 error = $"the batch {batch} cannot follow {previous} in a message of term {term}";
                 return default;
@@ -168,14 +238,23 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
     private static RoundTripResponse DecodeRoundTripResponse(FrameEnvelope envelope, ref FrameReader reader)
     {
         long stampMs = reader.Number();
-        VoterHealthReport report = new(reader.Bool(), reader.Number(-1), reader.Number(-1), reader.Number(), reader.Number());
+        VoterHealthReport report = new(
+            reader.Bool(),
+            reader.Number(-1),
+            reader.Number(-1),
+            reader.Number(),
+            reader.Number()
+        );
         ImmutableArray<NodeId>.Builder silent = ImmutableArray.CreateBuilder<NodeId>(initialCapacity: 0);
         while (!reader.IsBroken && reader.Remaining > 0 && silent.Count < ConfigurationCodec.MaxMembers)
         {
             silent.Add(new NodeId(reader.UInt32()));
         }
 
-        return new RoundTripResponse(envelope.From, envelope.To, envelope.Term, stampMs, report) { SilentMembers = silent.ToImmutable() };
+        return new RoundTripResponse(envelope.From, envelope.To, envelope.Term, stampMs, report)
+        {
+            SilentMembers = silent.ToImmutable(),
+        };
     }
 
     private static ClusterStatusRequest? DecodeStatusRequest(FrameEnvelope envelope, ref FrameReader reader)
@@ -189,8 +268,13 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
     private static ClusterStatusResponse? DecodeStatusResponse(FrameEnvelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
-        if (!ProtobufMessages.HasAtMost(ConfigurationCodec.MaxMembers, ClusterStatusResponseRecord.MembersField, bytes.Span)
-            || ProtobufMessages.TryParse<ClusterStatusResponseRecord>(bytes.Span) is not { } record)
+        if (
+            !ProtobufMessages.HasAtMost(
+                ConfigurationCodec.MaxMembers,
+                ClusterStatusResponseRecord.MembersField,
+                bytes.Span
+            ) || ProtobufMessages.TryParse<ClusterStatusResponseRecord>(bytes.Span) is not { } record
+        )
         {
             return null;
         }
@@ -208,7 +292,10 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             return response;
         }
 
-        if (record.CommitIndex is < 0 or > FrameReader.MaxNumber || WireRecords.FromRecords(record.Members) is not IReadOnlyList<ClusterMemberView> members)
+        if (
+            record.CommitIndex is < 0 or > FrameReader.MaxNumber
+            || WireRecords.FromRecords(record.Members) is not IReadOnlyList<ClusterMemberView> members
+        )
         {
             return null;
         }

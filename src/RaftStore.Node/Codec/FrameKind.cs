@@ -35,14 +35,24 @@ internal enum FrameKind : byte
 internal static class FrameKinds
 {
     /// <summary>The channel for a kind; null if this version does not know the kind.</summary>
-    public static PeerChannel? ChannelOf(FrameKind kind) => kind switch
-    {
-        FrameKind.AppendEntries or FrameKind.ForwardRequest or FrameKind.ForwardResponse or FrameKind.ForwardStatusRequest => PeerChannel.Bulk,
-        FrameKind.InstallSnapshot => PeerChannel.Snapshot,
-        >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
-        FrameKind.RoundTripProbe or FrameKind.RoundTripResponse => PeerChannel.Control,
-        FrameKind.ClusterStatusRequest or FrameKind.ClusterStatusResponse or FrameKind.AdminRequest or FrameKind.AdminResponse or FrameKind.StateHash
-            or FrameKind.ForwardQueryResponse or FrameKind.LeaseRequest or FrameKind.LeaseResponse => PeerChannel.Control,
-        _ => null,
-    };
+    public static PeerChannel? ChannelOf(FrameKind kind) =>
+        kind switch
+        {
+            FrameKind.AppendEntries
+            or FrameKind.ForwardRequest
+            or FrameKind.ForwardResponse
+            or FrameKind.ForwardStatusRequest => PeerChannel.Bulk,
+            FrameKind.InstallSnapshot => PeerChannel.Snapshot,
+            >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
+            FrameKind.RoundTripProbe or FrameKind.RoundTripResponse => PeerChannel.Control,
+            FrameKind.ClusterStatusRequest
+            or FrameKind.ClusterStatusResponse
+            or FrameKind.AdminRequest
+            or FrameKind.AdminResponse
+            or FrameKind.StateHash
+            or FrameKind.ForwardQueryResponse
+            or FrameKind.LeaseRequest
+            or FrameKind.LeaseResponse => PeerChannel.Control,
+            _ => null,
+        };
 }

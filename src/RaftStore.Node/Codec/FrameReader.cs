@@ -2,12 +2,17 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Reads the fields of a message in order. It never throws. A read past the end or an out-of-range value sets <see cref="IsBroken"/> and returns zero.
-/// The caller needs to check <see cref="IsBroken"/> only once, after reading all fields.</summary>
+/// <summary>
+/// Reads the fields of a message in order. It never throws. A read past the end or an out-of-range value sets
+/// <see cref="IsBroken"/> and returns zero. The caller needs to check <see cref="IsBroken"/> only once, after reading
+/// all fields.
+/// </summary>
 internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 {
-    /// <summary>The largest index, term, time or offset accepted. The limit is about half of <see cref="long.MaxValue"/>, so adding a count or a length cannot
-    /// overflow.</summary>
+    /// <summary>
+    /// The largest index, term, time or offset accepted. The limit is about half of <see cref="long.MaxValue"/>, so
+    /// adding a count or a length cannot overflow.
+    /// </summary>
     public const long MaxNumber = 1L << 62;
 
     private readonly ReadOnlyMemory<byte> _message = message;
@@ -22,7 +27,9 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
     /// <summary>Bytes not read yet.</summary>
     public readonly int Remaining => _message.Length - _position;
 
-    /// <summary>Computes the checksum stored at offset 8, which covers the frame's head (everything before the log batches).</summary>
+    /// <summary>
+    /// Computes the checksum stored at offset 8, which covers the frame's head (everything before the log batches).
+    /// </summary>
     public static uint ChecksumOf(ReadOnlySpan<byte> head) => Crc32C.Append(Crc32C.Compute(head[12..]), head[..8]);
 
     public byte Byte()
@@ -59,7 +66,9 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
         return IsBroken ? 0 : value;
     }
 
-    /// <summary>Reads a log entry's index and term. The index and the term must be either both zero or both nonzero.</summary>
+    /// <summary>
+    /// Reads a log entry's index and term. The index and the term must be either both zero or both nonzero.
+    /// </summary>
     public EntryId Entry()
     {
         EntryId value = new(Number(), Number());

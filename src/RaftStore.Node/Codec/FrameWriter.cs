@@ -51,12 +51,20 @@ internal ref struct FrameWriter
     /// <summary>Completes the frame with lengths and checksum.</summary>
     public readonly PeerFrame Finish() => Finish([]);
 
-    /// <summary>Completes the frame. The batches of log entries are sent unchanged, after the fields written so far.</summary>
+    /// <summary>
+    /// Completes the frame. The batches of log entries are sent unchanged, after the fields written so far.
+    /// </summary>
     public readonly PeerFrame Finish(ImmutableArray<EntryBatch> batches)
     {
-        Invariant.Check(_position == _head.Length, $"a frame's head of {_head.Length} bytes was filled up to {_position}");
+        Invariant.Check(
+            _position == _head.Length,
+            $"a frame's head of {_head.Length} bytes was filled up to {_position}"
+        );
         PeerFrame frame = new(_head, batches);
-        Invariant.Check(frame.LengthBytes <= PeerFrames.MaxLengthBytes, $"a frame has {frame.LengthBytes} bytes, but the limit is {PeerFrames.MaxLengthBytes}");
+        Invariant.Check(
+            frame.LengthBytes <= PeerFrames.MaxLengthBytes,
+            $"a frame has {frame.LengthBytes} bytes, but the limit is {PeerFrames.MaxLengthBytes}"
+        );
         BinaryPrimitives.WriteUInt32LittleEndian(_head, (uint)frame.LengthBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(_head.AsSpan(4), (uint)_head.Length);
         BinaryPrimitives.WriteUInt32LittleEndian(_head.AsSpan(8), FrameReader.ChecksumOf(_head));

@@ -2,7 +2,9 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Encodes messages into frames. Forwarded commands, their results and snapshot chunks have their own encoders.</summary>
+/// <summary>
+/// Encodes messages into frames. Forwarded commands, their results and snapshot chunks have their own encoders.
+/// </summary>
 internal static class MessageEncoder
 {
     /// <summary>Encodes a message, and returns the channel on which to send it.</summary>
@@ -17,8 +19,19 @@ internal static class MessageEncoder
             Heartbeat heartbeat => Encode(envelope, heartbeat),
             HeartbeatResponse response => Encode(envelope, response),
             ReadIndexRequest request => EncodeNumbers(FrameKind.ReadIndexRequest, envelope, request.Id.Value),
-            ReadIndexResponse response => EncodeNumbers(FrameKind.ReadIndexResponse, envelope, response.Id.Value, response.Index, response.LeaderTimeMs),
-            PreVoteRequest request => EncodeNumbers(FrameKind.PreVoteRequest, envelope, request.LastLog.Index, request.LastLog.Term),
+            ReadIndexResponse response => EncodeNumbers(
+                FrameKind.ReadIndexResponse,
+                envelope,
+                response.Id.Value,
+                response.Index,
+                response.LeaderTimeMs
+            ),
+            PreVoteRequest request => EncodeNumbers(
+                FrameKind.PreVoteRequest,
+                envelope,
+                request.LastLog.Index,
+                request.LastLog.Term
+            ),
             PreVoteResponse response => EncodeVote(FrameKind.PreVoteResponse, envelope, response.VoteGranted),
             VoteRequest request => Encode(envelope, request),
             VoteResponse response => EncodeVote(FrameKind.VoteResponse, envelope, response.VoteGranted),
@@ -26,8 +39,16 @@ internal static class MessageEncoder
             TimeoutNow => EncodeNumbers(FrameKind.TimeoutNow, envelope),
             RoundTripProbe probe => EncodeNumbers(FrameKind.RoundTripProbe, envelope, probe.StampMs),
             RoundTripResponse response => Encode(envelope, response),
-            ClusterStatusRequest request => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequestRecord { RequestId = request.Id }),
-            ClusterStatusResponse response => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(response)),
+            ClusterStatusRequest request => EncodeRecord(
+                FrameKind.ClusterStatusRequest,
+                envelope,
+                new ClusterStatusRequestRecord { RequestId = request.Id }
+            ),
+            ClusterStatusResponse response => EncodeRecord(
+                FrameKind.ClusterStatusResponse,
+                envelope,
+                ToRecord(response)
+            ),
             AdminRequest request => EncodeRecord(FrameKind.AdminRequest, envelope, AdminCodec.ToRecord(request)),
             AdminResponse response => EncodeRecord(FrameKind.AdminResponse, envelope, AdminCodec.ToRecord(response)),
             ForwardStatusRequest query => ForwardCodec.Encode(envelope, query),
@@ -93,7 +114,11 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, RoundTripResponse response)
     {
-        FrameWriter writer = new(FrameKind.RoundTripResponse, envelope, 41 + (sizeof(uint) * response.SilentMembers.Length));
+        FrameWriter writer = new(
+            FrameKind.RoundTripResponse,
+            envelope,
+            41 + (sizeof(uint) * response.SilentMembers.Length)
+        );
         writer.Int64(response.StampMs);
         writer.Bool(response.Report.IsHealthy);
         writer.Int64(response.Report.RoundTripMs);
@@ -143,16 +168,17 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static ClusterStatusResponseRecord ToRecord(ClusterStatusResponse response) => new()
-    {
-        RequestId = response.Id,
-        MaxRulesVersion = (int)response.MaxRulesVersion,
-        MemoryQuotaBytes = response.MemoryQuotaBytes,
-        DiskQuotaBytes = response.DiskQuotaBytes,
-        NeededSnapshotIndex = response.NeededSnapshotIndex,
-        UsedBytes = response.UsedBytes,
-        IsLeader = response.View is not null,
-        CommitIndex = response.View?.CommitIndex ?? 0,
-        Members = [.. (response.View?.Members ?? []).Select(WireRecords.ToRecord)],
-    };
+    private static ClusterStatusResponseRecord ToRecord(ClusterStatusResponse response) =>
+        new()
+        {
+            RequestId = response.Id,
+            MaxRulesVersion = (int)response.MaxRulesVersion,
+            MemoryQuotaBytes = response.MemoryQuotaBytes,
+            DiskQuotaBytes = response.DiskQuotaBytes,
+            NeededSnapshotIndex = response.NeededSnapshotIndex,
+            UsedBytes = response.UsedBytes,
+            IsLeader = response.View is not null,
+            CommitIndex = response.View?.CommitIndex ?? 0,
+            Members = [.. (response.View?.Members ?? []).Select(WireRecords.ToRecord)],
+        };
 }

@@ -5,11 +5,17 @@ using ProtoBuf;
 namespace RaftStore.Node.Codec;
 
 /// <summary>Writes protobuf messages, and reads them from untrusted bytes.</summary>
-[UnconditionalSuppressMessage("Trimming", "IL2091", Justification = "The model's serializers are made at compile time and reflect over nothing.")]
+[UnconditionalSuppressMessage(
+    "Trimming",
+    "IL2091",
+    Justification = "The model's serializers are made at compile time and reflect over nothing."
+)]
 public static class ProtobufMessages
 {
-    /// <summary>True if a field occurs at most <paramref name="max"/> times. Check this before parsing untrusted input: a field can take just two bytes on the
-    /// wire, yet make the parser allocate a hundred.</summary>
+    /// <summary>
+    /// True if a field occurs at most <paramref name="max"/> times. Check this before parsing untrusted input: a field
+    /// can take just two bytes on the wire, yet make the parser allocate a hundred.
+    /// </summary>
     public static bool HasAtMost(int max, int field, ReadOnlySpan<byte> message)
     {
         int count = 0;
@@ -49,8 +55,12 @@ public static class ProtobufMessages
         return target.WrittenSpan.ToArray();
     }
 
-    /// <summary>Decodes a message that <see cref="ProtobufTypeModel"/> knows; null if the bytes are malformed.</summary>
-    /// <remarks>The protobuf library throws one of four exception types for malformed input; this method catches them all.</remarks>
+    /// <summary>
+    /// Decodes a message that <see cref="ProtobufTypeModel"/> knows; null if the bytes are malformed.
+    /// </summary>
+    /// <remarks>
+    /// The protobuf library throws one of four exception types for malformed input; this method catches them all.
+    /// </remarks>
     public static T? TryParse<T>(ReadOnlySpan<byte> bytes)
         where T : class
     {
@@ -58,7 +68,8 @@ public static class ProtobufMessages
         {
             return ProtobufTypeModel.Instance.Deserialize<T>(bytes);
         }
-        catch (Exception malformed) when (malformed is ProtoException or InvalidOperationException or OverflowException or EndOfStreamException)
+        catch (Exception malformed)
+            when (malformed is ProtoException or InvalidOperationException or OverflowException or EndOfStreamException)
         {
             return null;
         }

@@ -8,11 +8,18 @@ internal static class SnapshotChunkCodec
     private const int FixedBytes = 12;
 
     /// <summary>Encodes the metadata, which is the same in every chunk of a snapshot.</summary>
-    public static byte[] EncodeMetadata(SnapshotMetadata metadata) => ProtobufMessages.Encode(WireRecords.ToRecord(metadata));
+    public static byte[] EncodeMetadata(SnapshotMetadata metadata) =>
+        ProtobufMessages.Encode(WireRecords.ToRecord(metadata));
 
     /// <summary>Encodes one chunk.</summary>
     /// <param name="fill">Writes the chunk's data into the frame; called once, on this thread.</param>
-    public static PeerFrame Encode(FrameEnvelope envelope, ReadOnlySpan<byte> metadata, long offsetBytes, int dataBytes, WritePayloadCallback fill)
+    public static PeerFrame Encode(
+        FrameEnvelope envelope,
+        ReadOnlySpan<byte> metadata,
+        long offsetBytes,
+        int dataBytes,
+        WritePayloadCallback fill
+    )
     {
         FrameWriter writer = new(FrameKind.InstallSnapshot, envelope, FixedBytes + metadata.Length + dataBytes);
         writer.Int64(offsetBytes);
@@ -28,8 +35,11 @@ internal static class SnapshotChunkCodec
         long offset = reader.Number();
         ReadOnlyMemory<byte> metadataBytes = reader.Bytes(reader.UInt32());
         ReadOnlyMemory<byte> data = reader.Bytes((uint)reader.Remaining);
-        if (!reader.IsComplete || ProtobufMessages.TryParse<SnapshotRecord>(metadataBytes.Span) is not SnapshotRecord record
-            || WireRecords.FromRecord(record) is not SnapshotMetadata metadata)
+        if (
+            !reader.IsComplete
+            || ProtobufMessages.TryParse<SnapshotRecord>(metadataBytes.Span) is not SnapshotRecord record
+            || WireRecords.FromRecord(record) is not SnapshotMetadata metadata
+        )
         {
             return null;
         }

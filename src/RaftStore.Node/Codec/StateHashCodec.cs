@@ -3,7 +3,9 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Encodes state hash reports: index (i64), lower and upper half of the hash (u64 each), response wanted (u8).</summary>
+/// <summary>
+/// Encodes state hash reports: index (i64), lower and upper half of the hash (u64 each), response wanted (u8).
+/// </summary>
 internal static class StateHashCodec
 {
     private const int MessageBytes = 25;
@@ -32,6 +34,12 @@ internal static class StateHashCodec
         }
 
         string hash = new UInt128(upper, lower).ToString("x32", CultureInfo.InvariantCulture);
-        return new StateHashReport(envelope.From, envelope.To, envelope.Term, new StateHash(index, hash), wantsResponse);
+        return new StateHashReport(
+            envelope.From,
+            envelope.To,
+            envelope.Term,
+            new StateHash(index, hash),
+            wantsResponse
+        );
     }
 }

@@ -4,18 +4,28 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. If this node's state is corrupt, the node
-/// quarantines itself. Event loop only.</summary>
-/// <remarks>A read replica checks its state against the other members' hashes, but the other members ignore the replica's hash. If replicas' hashes counted,
-/// corrupt replicas could outvote the voters, and unresponsive replicas would delay every decision.</remarks>
+/// <summary>
+/// Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. If this node's
+/// state is corrupt, the node quarantines itself. Event loop only.
+/// </summary>
+/// <remarks>
+/// A read replica checks its state against the other members' hashes, but the other members ignore the replica's hash.
+/// If replicas' hashes counted, corrupt replicas could outvote the voters, and unresponsive replicas would delay every
+/// decision.
+/// </remarks>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
-    /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports ensure that hashes are compared even after a lost
-    /// message or a reconnect, and while the cluster is idle. Hash reports cost a few dozen bytes per second per member.</summary>
+    /// <summary>
+    /// How often each member reports its hash, even if the hash has not changed. Periodic reports ensure that hashes
+    /// are compared even after a lost message or a reconnect, and while the cluster is idle. Hash reports cost a few
+    /// dozen bytes per second per member.
+    /// </summary>
     private const int ReportMs = 1000;
 
-    /// <summary>The maximum number of applied indexes for which reported hashes are kept. The limit is twice the number of a node's own recorded hashes,
-    /// because other members may report indexes that this node has not reached yet.</summary>
+    /// <summary>
+    /// The maximum number of applied indexes for which reported hashes are kept. The limit is twice the number of a
+    /// node's own recorded hashes, because other members may report indexes that this node has not reached yet.
+    /// </summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];
@@ -25,8 +35,12 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private long _disputed = -1;
     private long _disputeEndsMs;
 
-    /// <summary>Null while quarantined or loading, and before the first command: the hash of the empty state depends on the build.</summary>
-    private KvStore? ComparableStore => context.Divergence is null && applier.Store is { Current.Rules: not RulesVersion.None } store ? store : null;
+    /// <summary>
+    /// Null while quarantined or loading, and before the first command: the hash of the empty state depends on the
+    /// build.
+    /// </summary>
+    private KvStore? ComparableStore =>
+        context.Divergence is null && applier.Store is { Current.Rules: not RulesVersion.None } store ? store : null;
 
     public override void Register(InputRouter inputs) => inputs.Add<StateHashReport>(Handle);
 
@@ -34,7 +48,11 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     public override void Applied()
     {
         KvStore store = applier.Store!;
-        if (context.Divergence is null && store.RecordedHashes is { Count: > 0 } recorded && recorded[^1].Index > _broadcastIndex)
+        if (
+            context.Divergence is null
+            && store.RecordedHashes is { Count: > 0 } recorded
+            && recorded[^1].Index > _broadcastIndex
+        )
         {
             _broadcastIndex = recorded[^1].Index;
             Broadcast(recorded[^1], wantsResponse: false);
@@ -62,7 +80,8 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         KvView view = store.Current;
         if (view.AppliedIndex > 0 && view.AppliedIndex == _appliedAtReport)
         {
-            // Report the current hash: the cluster is idle, so up-to-date members are at the same applied index and can compare it.
+            // Report the current hash: the cluster is idle, so up-to-date members are at the same applied index and can
+            // compare it.
             Broadcast(new StateHash(view.AppliedIndex, view.Hash), wantsResponse: false);
         }
         else if (store.RecordedHashes is { Count: > 0 } recorded)
@@ -145,10 +164,12 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         CheckForDispute(state.Index, votes);
     }
 
-    private void Send(NodeId to, StateHash state, bool wantsResponse)
-        => context.Outbox.Send(new StateHashReport(context.Self, to, context.Core.Term, state, wantsResponse));
+    private void Send(NodeId to, StateHash state, bool wantsResponse) =>
+        context.Outbox.Send(new StateHashReport(context.Self, to, context.Core.Term, state, wantsResponse));
 
-    /// <summary>If a member's hash differs, requests every member's hash at that index, to find out which state is corrupt.</summary>
+    /// <summary>
+    /// If a member's hash differs, requests every member's hash at that index, to find out which state is corrupt.
+    /// </summary>
     private void CheckForDispute(long index, HashVotes votes)
     {
         if (!votes.IsDisputed)
@@ -172,8 +193,13 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private void Decide(long index)
     {
         bool isOver = context.NowMs >= _disputeEndsMs;
-        int members = context.Core.Configuration.Members.Count(member => !member.IsReadReplica || member.Id == context.Self);
-        if (context.Divergence is not null || !VotesAt(index).TryDecide(index, members, isOver, out QuarantineInfo? verdict))
+        int members = context.Core.Configuration.Members.Count(member =>
+            !member.IsReadReplica || member.Id == context.Self
+        );
+        if (
+            context.Divergence is not null
+            || !VotesAt(index).TryDecide(index, members, isOver, out QuarantineInfo? verdict)
+        )
         {
             return;
         }
@@ -185,7 +211,8 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
-        // Corrupt members quarantine themselves. Keep the votes until the timeout, so that a repeated report does not start a new dispute.
+        // Corrupt members quarantine themselves. Keep the votes until the timeout, so that a repeated report does not
+        // start a new dispute.
         if (isOver)
         {
             _votes.Remove(index);

@@ -14,9 +14,11 @@ internal sealed class HashVotes
     /// <summary>True if another member's hash differs from this node's.</summary>
     public bool IsDisputed => Own is { } own && _hashes.Values.Any(hash => hash != own);
 
-    /// <summary>Decides whether this node's state is corrupt. The hash that a majority of the members report counts as correct. After the timeout, a hash also
-    /// counts as correct if at least three members responded and most of them reported it. If no hash has a majority by the timeout, every member that sees a
-    /// different hash quarantines itself.</summary>
+    /// <summary>
+    /// Decides whether this node's state is corrupt. The hash that a majority of the members report counts as correct.
+    /// After the timeout, a hash also counts as correct if at least three members responded and most of them reported
+    /// it. If no hash has a majority by the timeout, every member that sees a different hash quarantines itself.
+    /// </summary>
     /// <param name="isOver">True if the timeout for responses has passed.</param>
     /// <param name="verdict">Why this node's state is corrupt; null if it is not.</param>
     /// <returns>False if too few hashes have arrived to decide.</returns>
@@ -28,9 +30,14 @@ internal sealed class HashVotes
             return Own is not null;
         }
 
-        IGrouping<string,
-            string>[] groups = [.. _hashes.Values.Append(own).GroupBy(hash => hash).OrderByDescending(group => group.Count())
-            .ThenBy(group => group.Key, StringComparer.Ordinal)];
+        IGrouping<string, string>[] groups =
+        [
+            .. _hashes
+                .Values.Append(own)
+                .GroupBy(hash => hash)
+                .OrderByDescending(group => group.Count())
+                .ThenBy(group => group.Key, StringComparer.Ordinal),
+        ];
         int responded = _hashes.Count + 1;
         int largest = groups[0].Count();
         bool isMajority = largest > members / 2 || (isOver && responded >= 3 && largest > responded / 2);

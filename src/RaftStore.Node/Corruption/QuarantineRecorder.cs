@@ -3,7 +3,9 @@ using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Records on disk that this node is quarantined, so that a restart does not end the quarantine. Event loop only.</summary>
+/// <summary>
+/// Records on disk that this node is quarantined, so that a restart does not end the quarantine. Event loop only.
+/// </summary>
 internal sealed class QuarantineRecorder : LoopComponent
 {
     /// <summary>How long to wait before writing the quarantine mark again if the disk was full.</summary>
@@ -30,7 +32,8 @@ internal sealed class QuarantineRecorder : LoopComponent
 
     public override long DueMs => _context.Divergence is null || _writeAtMs == Never ? Never : NextTick;
 
-    public override void Register(InputRouter inputs) => inputs.Add<QuarantineMarkFailedEvent>(_ => _writeAtMs = _context.NowMs + RetryMs);
+    public override void Register(InputRouter inputs) =>
+        inputs.Add<QuarantineMarkFailedEvent>(_ => _writeAtMs = _context.NowMs + RetryMs);
 
     public override void Tick()
     {

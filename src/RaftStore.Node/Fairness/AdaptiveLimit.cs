@@ -1,19 +1,28 @@
 namespace RaftStore.Node.Fairness;
 
-/// <summary>Adapts the concurrency limit (the number of seats) so that the cluster stays busy but its queues stay short. As in TCP Vegas, the limit grows while
-/// latency is near the base (unloaded) latency, and shrinks when latency rises.</summary>
-/// <remarks>Any thread may call this class without a lock. A race can lose one latency sample, which is harmless.</remarks>
+/// <summary>
+/// Adapts the concurrency limit (the number of seats) so that the cluster stays busy but its queues stay short. As in
+/// TCP Vegas, the limit grows while latency is near the base (unloaded) latency, and shrinks when latency rises.
+/// </summary>
+/// <remarks>
+/// Any thread may call this class without a lock. A race can lose one latency sample, which is harmless.
+/// </remarks>
 /// <param name="minSeats">The minimum concurrency limit, which is also the initial limit.</param>
 /// <param name="maxSeats">The highest limit.</param>
 /// <param name="targetDelay">The queuing delay to aim for.</param>
 /// <param name="applyTimeUs">Returns the total time that this node has spent applying entries, in microseconds.</param>
 public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetDelay, Func<long> applyTimeUs)
 {
-    /// <summary>How often the base latency is re-estimated. Periods are aligned to the wall clock, so all nodes start them at about the same time.</summary>
+    /// <summary>
+    /// How often the base latency is re-estimated. Periods are aligned to the wall clock, so all nodes start them at
+    /// about the same time.
+    /// </summary>
     private const long PeriodUs = 1_000_000;
 
-    /// <summary>The node counts as busy if it spends more than this fraction of its time applying entries. While the node is busy, it keeps its old estimate of
-    /// the base (unloaded) latency.</summary>
+    /// <summary>
+    /// The node counts as busy if it spends more than this fraction of its time applying entries. While the node is
+    /// busy, it keeps its old estimate of the base (unloaded) latency.
+    /// </summary>
     private const double BusyShare = 0.1;
 
     private const long NotDraining = long.MaxValue;
@@ -38,7 +47,9 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
     /// <param name="cost">The request's seats.</param>
     /// <param name="grantedUs">When the request was allowed to start, in microseconds since 1970.</param>
     /// <param name="nowUs">When the request ended, on the same clock.</param>
-    /// <param name="isBinding">True if the concurrency limit is making requests wait. The limit grows only while requests are waiting.</param>
+    /// <param name="isBinding">
+    /// True if the concurrency limit is making requests wait. The limit grows only while requests are waiting.
+    /// </param>
     /// <returns>True if the request's queuing delay exceeded the target delay.</returns>
     internal bool Record(long cost, long grantedUs, long nowUs, bool isBinding)
     {
@@ -51,16 +62,19 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         (_baseUs, _periodMinUs) = (Math.Min(_baseUs, latencyUs), Math.Min(_periodMinUs, latencyUs));
         if (grantedUs >= _drainsSinceUs)
         {
-            // The drain is over. Latency stays misleadingly low until the drained queues fill again, so wait one more round trip before raising the limit.
+            // The drain is over. Latency stays misleadingly low until the drained queues fill again, so wait one more
+            // round trip before raising the limit.
             (_drainsSinceUs, _refilledUs) = (NotDraining, nowUs + latencyUs);
         }
 
-        // Allow twice the base latency: even under light load, a request may first have to wait for a log sync or ReadIndex round that is already running.
+        // Allow twice the base latency: even under light load, a request may first have to wait for a log sync or
+        // ReadIndex round that is already running.
         double growth = (((2.0 * _baseUs) + _targetUs) / latencyUs) - 1;
         if (growth < 0 || (isBinding && _drainsSinceUs == NotDraining && grantedUs >= _refilledUs))
         {
-            // Each completed request changes the concurrency limit by at most the request's cost. The requests that complete in one round trip have a total
-            // cost of about the concurrency limit. As a result, the concurrency limit can at most double or halve per round trip.
+            // Each completed request changes the concurrency limit by at most the request's cost. The requests that
+            // complete in one round trip have a total cost of about the concurrency limit. As a result, the concurrency
+            // limit can at most double or halve per round trip.
             _seats = Math.Clamp(_seats + (cost * Math.Clamp(growth, -0.5, 1)), minSeats, maxSeats);
             _wasHigh |= _seats > 2 * minSeats;
         }
@@ -73,18 +87,23 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         long applyUs = applyTimeUs();
         if (!_wasHigh && applyUs - _periodStartApplyUs < BusyShare * (nowUs - _periodStartUs))
         {
-            // The load was light during this measurement period, so use the period's lowest latency as the new base latency. The base latency can rise after a
-            // leader change, or if a link or disk slows down.
+            // The load was light during this measurement period, so use the period's lowest latency as the new base
+            // latency. The base latency can rise after a leader change, or if a link or disk slows down.
             _baseUs = _periodMinUs;
         }
         else if (_wasHigh && _periodMinUs > (1.5 * _baseUs) + (_targetUs / 2))
         {
-            // Latency stayed high for the whole measurement period, so the queues never emptied. Let the queues drain for one round trip, like the ProbeRTT
-            // phase of BBR congestion control. Without draining, another node would measure a base latency that includes queuing delay, and would admit even
-            // more requests.
+            // Latency stayed high for the whole measurement period, so the queues never emptied. Let the queues drain
+            // for one round trip, like the ProbeRTT phase of BBR congestion control. Without draining, another node
+            // would measure a base latency that includes queuing delay, and would admit even more requests.
             _drainsSinceUs = nowUs;
         }
 
-        (_periodStartUs, _periodStartApplyUs, _periodMinUs, _wasHigh) = (nowUs, applyUs, long.MaxValue, _seats > 2 * minSeats);
+        (_periodStartUs, _periodStartApplyUs, _periodMinUs, _wasHigh) = (
+            nowUs,
+            applyUs,
+            long.MaxValue,
+            _seats > 2 * minSeats
+        );
     }
 }

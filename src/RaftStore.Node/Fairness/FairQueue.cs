@@ -2,14 +2,21 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Node.Fairness;
 
-/// <summary>Orders waiting requests by weighted fair queuing over shuffle-sharded queues. Deterministic, and not thread-safe.</summary>
-/// <remarks>Each connection is hashed to a few FIFO queues, as in Kubernetes' API Priority and Fairness (KEP-1040). A request joins its
-/// connection's shortest queue. The queue with the earliest virtual finish time is served next (Demers, Keshav and Shenker, 1989). A request's cost is
-/// multiplied by the number of queues that its client occupies, so more connections do not give a client a larger share.</remarks>
+/// <summary>
+/// Orders waiting requests by weighted fair queuing over shuffle-sharded queues. Deterministic, and not thread-safe.
+/// </summary>
+/// <remarks>
+/// Each connection is hashed to a few FIFO queues, as in Kubernetes' API Priority and Fairness (KEP-1040). A request
+/// joins its connection's shortest queue. The queue with the earliest virtual finish time is served next (Demers,
+/// Keshav and Shenker, 1989). A request's cost is multiplied by the number of queues that its client occupies, so more
+/// connections do not give a client a larger share.
+/// </remarks>
 internal sealed class FairQueue
 {
-    /// <summary>Bits in a queue number. If 500 other connections are busy, a connection has a 0.2 % chance of sharing all its queues with them. The chance that
-    /// two given connections are hashed to exactly the same queues is below 1e-13.</summary>
+    /// <summary>
+    /// Bits in a queue number. If 500 other connections are busy, a connection has a 0.2 % chance of sharing all its
+    /// queues with them. The chance that two given connections are hashed to exactly the same queues is below 1e-13.
+    /// </summary>
     private const int QueueBits = 13;
 
     private const int HandSize = 4;
@@ -17,7 +24,10 @@ internal sealed class FairQueue
     private readonly Dictionary<int, FlowQueue> _queues = [];
     private readonly Dictionary<string, ClientQueueUsage> _clients = [];
 
-    /// <summary>The queues that have requests, by the virtual finish time of their first request. Ties are served in order of arrival.</summary>
+    /// <summary>
+    /// The queues that have requests, by the virtual finish time of their first request. Ties are served in order of
+    /// arrival.
+    /// </summary>
     private readonly PriorityQueue<FlowQueue, (long Finish, long Sequence)> _active = new();
 
     private long _virtualTime;
@@ -50,7 +60,9 @@ internal sealed class FairQueue
         }
     }
 
-    /// <summary>Removes the next request, and charges its cost. Call this method only if a request is waiting.</summary>
+    /// <summary>
+    /// Removes the next request, and charges its cost. Call this method only if a request is waiting.
+    /// </summary>
     public QueuedRequest Dequeue()
     {
         FlowQueue queue = _active.Dequeue();
@@ -79,28 +91,43 @@ internal sealed class FairQueue
         return node.Value;
     }
 
-    /// <summary>Finds the queue that would take longest to drain, or null. A queue is skipped if its newest request is exempt from rejection.</summary>
+    /// <summary>
+    /// Finds the queue that would take longest to drain, or null. A queue is skipped if its newest request is exempt
+    /// from rejection.
+    /// </summary>
     /// <param name="needsBytes">True to consider only requests that hold memory.</param>
-    public FlowQueue? MostExpensiveQueue(bool needsBytes) => ActiveQueues
-        .Where(queue => queue.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes))
-        .MaxBy(queue => queue.Cost * _clients[queue.Owner!].Queues);
+    public FlowQueue? MostExpensiveQueue(bool needsBytes) =>
+        ActiveQueues
+            .Where(queue =>
+                queue.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes)
+            )
+            .MaxBy(queue => queue.Cost * _clients[queue.Owner!].Queues);
 
-    /// <summary>Resets the cost charged to each queue, and frees the queues' memory. Call this method only if no request is waiting.</summary>
+    /// <summary>
+    /// Resets the cost charged to each queue, and frees the queues' memory. Call this method only if no request is
+    /// waiting.
+    /// </summary>
     public void Reset()
     {
         _queues.Clear();
         _queues.TrimExcess();
     }
 
-    /// <summary>Returns the connection's shortest queue, or the first of them if there is a tie. A connection that sends one request at a time keeps using the
-    /// same queue, so it cannot escape the cost of its earlier requests.</summary>
+    /// <summary>
+    /// Returns the connection's shortest queue, or the first of them if there is a tie. A connection that sends one
+    /// request at a time keeps using the same queue, so it cannot escape the cost of its earlier requests.
+    /// </summary>
     private FlowQueue ShortestQueue(int connection)
     {
         FlowQueue? shortest = null;
         ulong hand = SplitMix64.Mix(unchecked((ulong)connection));
         for (int i = 0; i < HandSize; i++, hand >>= QueueBits)
         {
-            FlowQueue queue = CollectionsMarshal.GetValueRefOrAddDefault(_queues, (int)(hand % (1 << QueueBits)), out _) ??= new FlowQueue();
+            FlowQueue queue = CollectionsMarshal.GetValueRefOrAddDefault(
+                _queues,
+                (int)(hand % (1 << QueueBits)),
+                out _
+            ) ??= new FlowQueue();
             shortest = shortest is null || queue.Cost < shortest.Cost ? queue : shortest;
         }
 
@@ -115,7 +142,9 @@ internal sealed class FairQueue
         ChangeClient(request.Flow.Client, waiting: sign, queues: 0);
     }
 
-    /// <summary>Schedules a queue's first request. The client that sent the first request now counts as occupying this queue.</summary>
+    /// <summary>
+    /// Schedules a queue's first request. The client that sent the first request now counts as occupying this queue.
+    /// </summary>
     private void Activate(FlowQueue queue)
     {
         queue.Owner = queue.First.Flow.Client;
@@ -159,8 +188,10 @@ internal sealed class FairQueue
         /// <summary>The client that sent the queue's most recently scheduled request.</summary>
         public string? Owner { get; set; }
 
-        /// <summary>The factor by which this queue's request costs are multiplied. Each time this queue is scheduled, its weight is set to the number of queues
-        /// that its client occupies.</summary>
+        /// <summary>
+        /// The factor by which this queue's request costs are multiplied. Each time this queue is scheduled, its weight
+        /// is set to the number of queues that its client occupies.
+        /// </summary>
         public int Weight { get; set; }
 
         /// <summary>The virtual start time of the request at the head of this queue.</summary>

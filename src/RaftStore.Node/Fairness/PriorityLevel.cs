@@ -7,13 +7,24 @@ namespace RaftStore.Node.Fairness;
 /// <param name="Queued">How many requests have been queued so far.</param>
 /// <param name="Rejected">How many queued requests have been rejected so far.</param>
 /// <param name="Waited">The total time that requests have spent in the queue.</param>
-public readonly record struct PriorityLevelStats(long Seats, long UsedSeats, int Waiting, long Queued, long Rejected, TimeSpan Waited);
+public readonly record struct PriorityLevelStats(
+    long Seats,
+    long UsedSeats,
+    int Waiting,
+    long Queued,
+    long Rejected,
+    TimeSpan Waited
+);
 
-/// <summary>Limits the concurrency of one kind of work. The limit is counted in seats (concurrency slots), and each running request holds one or more seats.
-/// Requests over the limit wait in a <see cref="FairQueue"/>. A request can start as soon as one seat is free, even if the request needs several seats. While
-/// the queue is empty, starting and finishing a request needs no lock and no allocation. Thread-safe.</summary>
-/// <remarks>Writes release their seats all at once when their group commit completes, so even the first queued request could wait almost a whole commit. To
-/// avoid that wait, a cheap request at the head of the queue may use a small reserve of seats above the concurrency limit. The FQ-CoDel packet scheduler (RFC
+/// <summary>
+/// Limits the concurrency of one kind of work. The limit is counted in seats (concurrency slots), and each running
+/// request holds one or more seats. Requests over the limit wait in a <see cref="FairQueue"/>. A request can start as
+/// soon as one seat is free, even if the request needs several seats. While the queue is empty, starting and finishing
+/// a request needs no lock and no allocation. Thread-safe.
+/// </summary>
+/// <remarks>Writes release their seats all at once when their group commit completes, so even the first queued request
+/// could wait almost a whole commit. To avoid that wait, a cheap request at the head of the queue may use a small
+/// reserve of seats above the concurrency limit. The FQ-CoDel packet scheduler (RFC
 /// 8290) gives a similar priority to senders with little traffic.</remarks>
 public sealed class PriorityLevel : IDisposable
 {
@@ -52,20 +63,28 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The name in metrics and messages.</summary>
     public string Name { get; }
 
-    /// <summary>The maximum number of waiting requests. This limit has the same default value as <see cref="NodeOptions.MaxWaiters"/>.</summary>
+    /// <summary>
+    /// The maximum number of waiting requests. This limit has the same default value as
+    /// <see cref="NodeOptions.MaxWaiters"/>.
+    /// </summary>
     public int MaxWaiting { get; init; } = 100_000;
 
     /// <summary>The maximum memory of the waiting requests, in bytes.</summary>
     public long MaxWaitingBytes { get; init; } = long.MaxValue;
 
-    /// <summary>A less urgent priority level that competes with this one for the CPU. If the background level has waiting requests, it is throttled whenever
-    /// this level's latency is high.</summary>
+    /// <summary>
+    /// A less urgent priority level that competes with this one for the CPU. If the background level has waiting
+    /// requests, it is throttled whenever this level's latency is high.
+    /// </summary>
     public PriorityLevel? Background { get; init; }
 
     /// <summary>True if a new request need not wait.</summary>
     public bool HasFreeSeat => Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit;
 
-    /// <summary>The effective seat limit. While this priority level is throttled, its seat limit is halved to leave some processors free.</summary>
+    /// <summary>
+    /// The effective seat limit. While this priority level is throttled, its seat limit is halved to leave some
+    /// processors free.
+    /// </summary>
     public long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
 
     /// <summary>The number of extra seats for cheap requests: an eighth of the concurrency limit.</summary>
@@ -78,7 +97,14 @@ public sealed class PriorityLevel : IDisposable
         {
             lock (_gate)
             {
-                return new(Limit, _usedSeats + _usedReserve, _fairQueue.Count, _totals.Queued, _totals.Rejected, TimeSpan.FromMicroseconds(_totals.WaitedUs));
+                return new(
+                    Limit,
+                    _usedSeats + _usedReserve,
+                    _fairQueue.Count,
+                    _totals.Queued,
+                    _totals.Rejected,
+                    TimeSpan.FromMicroseconds(_totals.WaitedUs)
+                );
             }
         }
     }
@@ -91,9 +117,13 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
     internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
 
-    /// <summary>Takes seats without waiting. If no seat is free, the caller should await a <see cref="QueuedRequest"/> instead.</summary>
-    /// <remarks>Concurrent calls may all succeed and together exceed the concurrency limit. A small excess is harmless, because the concurrency limit is
-    /// approximate.</remarks>
+    /// <summary>
+    /// Takes seats without waiting. If no seat is free, the caller should await a <see cref="QueuedRequest"/> instead.
+    /// </summary>
+    /// <remarks>
+    /// Concurrent calls may all succeed and together exceed the concurrency limit. A small excess is harmless, because
+    /// the concurrency limit is approximate.
+    /// </remarks>
     public bool TryTake(long cost, out ConcurrencyPermit seats)
     {
         bool isFree = HasFreeSeat;
@@ -127,12 +157,13 @@ public sealed class PriorityLevel : IDisposable
 
             while (_fairQueue.Count > MaxWaiting || _fairQueue.Bytes > MaxWaitingBytes)
             {
-                // Reject a request from the queue with the largest backlog, rather than the request that has just arrived.
+                // Reject a request from the queue with the largest backlog, rather than the request that has just
+                // arrived.
                 FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue(needsBytes: _fairQueue.Count <= MaxWaiting);
                 if (queue is null)
                 {
-                    // Every waiting request has already sent part of its response, so none can be rejected. The limits on streams and connections still bound
-                    // the length of the queue.
+                    // Every waiting request has already sent part of its response, so none can be rejected. The limits
+                    // on streams and connections still bound the length of the queue.
                     break;
                 }
 
@@ -140,8 +171,8 @@ public sealed class PriorityLevel : IDisposable
                 Reject(_fairQueue.Drop(queue, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
             }
 
-            // Interlocked.Exchange is a full memory barrier, which prevents a lost wake-up. Either a concurrent Release sees this request waiting, or the
-            // Dispatch call below sees the released seats.
+            // Interlocked.Exchange is a full memory barrier, which prevents a lost wake-up. Either a concurrent Release
+            // sees this request waiting, or the Dispatch call below sees the released seats.
             Interlocked.Exchange(ref _waiting, _fairQueue.Count);
             Dispatch(request.ArrivedUs);
             if (!_isSweeping)
@@ -170,8 +201,10 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    /// <summary>Releases a long read's permit at the end of its time slice. If this priority level is throttled, the release is delayed, so that the seats stay
-    /// idle for a while.</summary>
+    /// <summary>
+    /// Releases a long read's permit at the end of its time slice. If this priority level is throttled, the release is
+    /// delayed, so that the seats stay idle for a while.
+    /// </summary>
     internal void EndTimeSlice(ConcurrencyPermit seats, long ranUs, long extraCost)
     {
         TimeSpan pause;
@@ -187,7 +220,12 @@ public sealed class PriorityLevel : IDisposable
         }
 
         // No reference to the timer is needed, because the runtime keeps it alive until it fires.
-        Supervisor.StartTimer(Job.Request, () => Release(seats, isSample: false, extraCost), pause, Timeout.InfiniteTimeSpan);
+        Supervisor.StartTimer(
+            Job.Request,
+            () => Release(seats, isSample: false, extraCost),
+            pause,
+            Timeout.InfiniteTimeSpan
+        );
     }
 
     private void SlowDown()
@@ -238,13 +276,20 @@ public sealed class PriorityLevel : IDisposable
         Resume(request);
     }
 
-    /// <summary>Runs periodically to reject requests that have waited too long, so that timeouts work even while no request finishes.</summary>
+    /// <summary>
+    /// Runs periodically to reject requests that have waited too long, so that timeouts work even while no request
+    /// finishes.
+    /// </summary>
     private void Sweep()
     {
         lock (_gate)
         {
             long nowUs = NowUs;
-            foreach (FairQueue.FlowQueue queue in _fairQueue.ActiveQueues.Where(queue => queue.First.HasExpired(nowUs)).ToArray())
+            foreach (
+                FairQueue.FlowQueue queue in _fairQueue
+                    .ActiveQueues.Where(queue => queue.First.HasExpired(nowUs))
+                    .ToArray()
+            )
             {
                 while (queue.Requests.Count > 0 && queue.First.HasExpired(nowUs))
                 {

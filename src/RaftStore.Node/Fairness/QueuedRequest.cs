@@ -2,7 +2,10 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Node.Fairness;
 
-/// <summary>Identifies a request's sender for fair queuing. Each client gets an equal share, which is split among its connections.</summary>
+/// <summary>
+/// Identifies a request's sender for fair queuing. Each client gets an equal share, which is split among its
+/// connections.
+/// </summary>
 /// <param name="Client">The client's account or address, as shown to operators.</param>
 /// <param name="Connection">A hash of the connection's identity.</param>
 public readonly record struct RequestFlowId(string Client, int Connection);
@@ -13,20 +16,26 @@ public enum QueueRejection
     /// <summary>The request was not rejected.</summary>
     None,
 
-    /// <summary>Too many requests were waiting, so the newest request in the queue with the largest backlog was rejected.</summary>
+    /// <summary>
+    /// Too many requests were waiting, so the newest request in the queue with the largest backlog was rejected.
+    /// </summary>
     QueueFull,
 
     /// <summary>The request exceeded its maximum wait time.</summary>
     TimedOut,
 }
 
-/// <summary>A request that must wait because the concurrency limit is reached. Await this object only once, because awaiting queues the request. The caller
-/// resumes on the thread pool, or on its own <see cref="SynchronizationContext"/>. The result is true if the request has its
-/// <see cref="ConcurrencyPermit"/>, and false if it was rejected.</summary>
+/// <summary>
+/// A request that must wait because the concurrency limit is reached. Await this object only once, because awaiting
+/// queues the request. The caller resumes on the thread pool, or on its own <see cref="SynchronizationContext"/>. The
+/// result is true if the request has its <see cref="ConcurrencyPermit"/>, and false if it was rejected.
+/// </summary>
 /// <param name="level">The priority level that the request waits in.</param>
 /// <param name="flow">The sender.</param>
 /// <param name="cost">The number of seats; at least 1.</param>
-public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long cost) : ICriticalNotifyCompletion, IThreadPoolWorkItem
+public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long cost)
+    : ICriticalNotifyCompletion,
+        IThreadPoolWorkItem
 {
     private Action? _continuation;
     private SynchronizationContext? _context;
@@ -43,14 +52,21 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <summary>The memory that the request holds while it waits, in bytes.</summary>
     public int Bytes { get; init; }
 
-    /// <summary>How long the request may wait, in milliseconds. A request without a maximum wait is never rejected.</summary>
+    /// <summary>
+    /// How long the request may wait, in milliseconds. A request without a maximum wait is never rejected.
+    /// </summary>
     public long? MaxWaitMs { get; init; }
 
-    /// <summary>The request is charged one extra unit of cost each time it runs for this long. If this property is set, the request's permit is released
-    /// automatically at the caller's next await.</summary>
+    /// <summary>
+    /// The request is charged one extra unit of cost each time it runs for this long. If this property is set, the
+    /// request's permit is released automatically at the caller's next await.
+    /// </summary>
     public TimeSpan? TimePerCost { get; init; }
 
-    /// <summary>The permit that allows the request to run. The caller must release the permit, unless <see cref="TimePerCost"/> is set.</summary>
+    /// <summary>
+    /// The permit that allows the request to run. The caller must release the permit, unless <see cref="TimePerCost"/>
+    /// is set.
+    /// </summary>
     public ConcurrencyPermit Seats { get; internal set; }
 
     /// <summary>Why the request was rejected.</summary>
@@ -59,7 +75,10 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <summary>After a rejection: how long the oldest request in the same queue had waited, in milliseconds.</summary>
     public long BacklogMs { get; internal set; }
 
-    /// <summary>Used by <c>await</c>. This property is false until the request is queued, so <c>await</c> never completes synchronously.</summary>
+    /// <summary>
+    /// Used by <c>await</c>. This property is false until the request is queued, so <c>await</c> never completes
+    /// synchronously.
+    /// </summary>
     public bool IsCompleted => _continuation is not null;
 
     internal long ArrivedUs { get; set; }
@@ -93,11 +112,16 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
         if (TimePerCost is { } unit && Rejection == QueueRejection.None)
         {
             long ranUs = level.NowUs - startedUs;
-            level.Supervisor.TryRun(Job.Request, () => level.EndTimeSlice(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds));
+            level.Supervisor.TryRun(Job.Request, () =>
+                level.EndTimeSlice(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds)
+            );
         }
     }
 
-    /// <summary>Schedules <see cref="Execute"/>. Uses the thread pool's global queue, so that the request does not overtake other work.</summary>
+    /// <summary>
+    /// Schedules <see cref="Execute"/>. Uses the thread pool's global queue, so that the request does not overtake
+    /// other work.
+    /// </summary>
     internal void Schedule() => Offload.Resume(this, _context);
 
     internal bool HasExpired(long nowUs) => (nowUs - ArrivedUs) / 1000 >= MaxWaitMs;
@@ -130,7 +154,11 @@ public readonly struct ConcurrencyPermit
     internal bool IsReserve { get; init; }
 
     /// <summary>Gives the seats back. Call this exactly once.</summary>
-    /// <param name="isSample">True if the request's latency reflects the cluster's load, and should be used to adapt the limit.</param>
-    /// <param name="extraCost">How much more the request cost than was first estimated. The extra cost delays later requests in the same queue.</param>
+    /// <param name="isSample">
+    /// True if the request's latency reflects the cluster's load, and should be used to adapt the limit.
+    /// </param>
+    /// <param name="extraCost">
+    /// How much more the request cost than was first estimated. The extra cost delays later requests in the same queue.
+    /// </param>
     public void Release(bool isSample, long extraCost = 0) => _level?.Release(this, isSample, extraCost);
 }

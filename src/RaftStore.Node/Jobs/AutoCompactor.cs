@@ -3,16 +3,24 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Compacts expired history while the cluster is idle. Only log entries drop history and advance the cluster time, so that all nodes agree. If there
-/// are no writes, the leader appends empty entries until all history has expired. Event loop only.</summary>
+/// <summary>
+/// Compacts expired history while the cluster is idle. Only log entries drop history and advance the cluster time, so
+/// that all nodes agree. If there are no writes, the leader appends empty entries until all history has expired. Event
+/// loop only.
+/// </summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>The interval between the empty log entries that drive compaction. The more time has passed since the previous entry, the more history an entry
-    /// may compact, but only up to 32 ms are counted. An interval longer than 32 ms would therefore slow down compaction.</summary>
+    /// <summary>
+    /// The interval between the empty log entries that drive compaction. The more time has passed since the previous
+    /// entry, the more history an entry may compact, but only up to 32 ms are counted. An interval longer than 32 ms
+    /// would therefore slow down compaction.
+    /// </summary>
     private const int DropIntervalMs = 32;
 
-    /// <summary>The minimum interval between the empty log entries that advance the cluster time. Expired history may be compacted up to a second
-    /// late.</summary>
+    /// <summary>
+    /// The minimum interval between the empty log entries that advance the cluster time. Expired history may be
+    /// compacted up to a second late.
+    /// </summary>
     private const int TimeIntervalMs = 1000;
 
     private long _seenIndex = -1;

@@ -2,9 +2,14 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Tells the state machine the leader's time of day, before the first write of a term and whenever the clock steps. Event loop only.</summary>
-/// <remarks>The command goes straight to the Raft core, and this component runs after <see cref="InitialRulesProposer"/> and before the write
-/// path. So the command follows the log's rules, and no write can overtake it.</remarks>
+/// <summary>
+/// Tells the state machine the leader's time of day, before the first write of a term and whenever the clock steps.
+/// Event loop only.
+/// </summary>
+/// <remarks>
+/// The command goes straight to the Raft core, and this component runs after <see cref="InitialRulesProposer"/> and
+/// before the write path. So the command follows the log's rules, and no write can overtake it.
+/// </remarks>
 internal sealed class ClockProposer(LoopContext context, LogState log) : LoopComponent
 {
     /// <summary>A smaller step of the clock, or drift, is not worth a log entry.</summary>
@@ -12,8 +17,8 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
 
     private (long Term, long OffsetMs) _proposed;
 
-    // The log's last entry, and the first and last time at which this node saw that no entry had followed. The term matters too, because another leader's
-    // entries may replace as many of this node's own.
+    // The log's last entry, and the first and last time at which this node saw that no entry had followed. The term
+    // matters too, because another leader's entries may replace as many of this node's own.
     private EntryId _lastEntry;
     private long _idleFromMs = long.MaxValue;
     private long _idleUntilMs;
@@ -33,7 +38,8 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
 
         context.Core.ProposalTimeMs = context.NowMs;
 
-        // If the thread stalls between reading the two clocks, the offset is too low. A second reading tells that from a step.
+        // If the thread stalls between reading the two clocks, the offset is too low. A second reading tells that from
+        // a step.
         long offsetMs = readOffsetMs();
         offsetMs = IsProposed(offsetMs) ? offsetMs : Math.Max(offsetMs, readOffsetMs());
         if (IsProposed(offsetMs))
@@ -42,9 +48,14 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
         }
 
         long? idleMs = isNewLeader ? _idleUntilMs - Math.Min(_idleFromMs, _idleUntilMs) : null;
-        ReadOnlyMemory<byte> command = new SetClockCommand(Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs), idleMs).Encode();
-        if (log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
-            && context.Core.Propose([command]).Status == ProposeStatus.Appended)
+        ReadOnlyMemory<byte> command = new SetClockCommand(
+            Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs),
+            idleMs
+        ).Encode();
+        if (
+            log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
+            && context.Core.Propose([command]).Status == ProposeStatus.Appended
+        )
         {
             _proposed = (context.Core.Term, offsetMs);
         }
@@ -59,10 +70,12 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
             return;
         }
 
-        // The time of this turn may have been read long before an entry arrived. So count from the next turn, which can only shorten the idle time.
+        // The time of this turn may have been read long before an entry arrived. So count from the next turn, which can
+        // only shorten the idle time.
         _lastEntry = context.Core.LastEntry;
         _idleFromMs = long.MaxValue;
     }
 
-    private bool IsProposed(long offsetMs) => _proposed.Term == context.Core.Term && Math.Abs(offsetMs - _proposed.OffsetMs) <= MaxErrorMs;
+    private bool IsProposed(long offsetMs) =>
+        _proposed.Term == context.Core.Term && Math.Abs(offsetMs - _proposed.OffsetMs) <= MaxErrorMs;
 }

@@ -3,13 +3,18 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>On the leader: asks the members for their limits, and keeps each one's last report. A missed poll says nothing about a member's limits, so it
-/// changes nothing. Event loop only.</summary>
-internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<ClusterStatusResponse> ownReport) : LoopComponent
+/// <summary>
+/// On the leader: asks the members for their limits, and keeps each one's last report. A missed poll says nothing about
+/// a member's limits, so it changes nothing. Event loop only.
+/// </summary>
+internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<ClusterStatusResponse> ownReport)
+    : LoopComponent
 {
     private const int IntervalMs = 1000;
 
-    /// <summary>A member counts as down after this many rounds without a response, which is longer than a restart takes.</summary>
+    /// <summary>
+    /// A member counts as down after this many rounds without a response, which is longer than a restart takes.
+    /// </summary>
     private const int SilentRounds = 30;
 
     private readonly Dictionary<NodeId, (ClusterStatusResponse Report, long Round)> _reports = [];
@@ -42,7 +47,8 @@ internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<Cluste
     public ClusterStatusResponse? LastOf(NodeId member) => IsRunning ? _reports.GetValueOrDefault(member).Report : null;
 
     /// <summary>The member's report from this round or the one before; otherwise null.</summary>
-    public ClusterStatusResponse? RecentOf(NodeId member) => _reports.GetValueOrDefault(member).Round >= _round - 1 ? LastOf(member) : null;
+    public ClusterStatusResponse? RecentOf(NodeId member) =>
+        _reports.GetValueOrDefault(member).Round >= _round - 1 ? LastOf(member) : null;
 
     public bool IsDown(NodeId member) => IsRunning && _round > SilentRounds && !_reports.ContainsKey(member);
 
@@ -74,7 +80,10 @@ internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<Cluste
         }
     }
 
-    /// <summary>A read replica limits nothing. Its report matters only while it lacks memory, and has the disk space for a snapshot.</summary>
+    /// <summary>
+    /// A read replica limits nothing. Its report matters only while it lacks memory, and has the disk space for a
+    /// snapshot.
+    /// </summary>
     private bool IsPolled(MemberProgress member)
     {
         if (member.Id == context.Self || context.Core.Configuration.Find(member.Id) is not { } known)

@@ -3,11 +3,17 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>On the leader: sets <c>memoryQuotaBytes</c> to the largest quota that fits in every voter's memory, and finds the members that are too small for
-/// the store. Event loop only.</summary>
-/// <remarks>The leader raises the quota only after all voters have responded, because a missing voter may have the least memory. But a minority must not stop
-/// all puts, so two kinds of voter do not count: one that the store has already outgrown, and one that is down while the store is nearly full.</remarks>
-internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, JobProposer proposer, Applier applier) : LoopComponent
+/// <summary>
+/// On the leader: sets <c>memoryQuotaBytes</c> to the largest quota that fits in every voter's memory, and finds the
+/// members that are too small for the store. Event loop only.
+/// </summary>
+/// <remarks>
+/// The leader raises the quota only after all voters have responded, because a missing voter may have the least memory.
+/// But a minority must not stop all puts, so two kinds of voter do not count: one that the store has already outgrown,
+/// and one that is down while the store is nearly full.
+/// </remarks>
+internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, JobProposer proposer, Applier applier)
+    : LoopComponent
 {
     private static readonly KvSetting Setting = KvSetting.Find("memoryQuotaBytes")!;
 
@@ -22,7 +28,8 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
         // Do not rely on an old report, because the learner may have restarted with another budget.
         if (poller.RecentOf(learner) is not null && applier.Store is { } store)
         {
-            return QuotaOf(learner) is not { } bytes || bytes >= NeededBy(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
+            return QuotaOf(learner) is not { } bytes
+                || bytes >= NeededBy(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
         }
 
         // A promotion is waiting.
@@ -45,18 +52,30 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
         }
     }
 
-    // History does not count, because it gives way. A member that fits the quota is never too small, even if the store is slightly above the quota.
-    private static long NeededBytes(KvView view, long memoryQuotaBytes) => Math.Min(view.LiveBytes, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes));
+    // History does not count, because it gives way. A member that fits the quota is never too small, even if the store
+    // is slightly above the quota.
+    private static long NeededBytes(KvView view, long memoryQuotaBytes) =>
+        Math.Min(view.LiveBytes, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes));
 
-    // A promotion can wait, but compacted history is gone. So a learner needs room for the history and for growth too, unless it has about the present quota.
-    private long NeededBy(NodeId member, KvView view, long memoryQuotaBytes) => Math.Max(NeededBytes(view, memoryQuotaBytes),
-        context.Core.Configuration.IsVoter(member) ? 0 : Math.Min(view.UsedBytes / 3 * 4, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes) / 16 * 15));
+    // A promotion can wait, but compacted history is gone. So a learner needs room for the history and for growth too,
+    // unless it has about the present quota.
+    private long NeededBy(NodeId member, KvView view, long memoryQuotaBytes) =>
+        Math.Max(
+            NeededBytes(view, memoryQuotaBytes),
+            context.Core.Configuration.IsVoter(member)
+                ? 0
+                : Math.Min(view.UsedBytes / 3 * 4, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes) / 16 * 15)
+        );
 
     // The voters, and the learners that may become voters.
-    private IEnumerable<NodeId> Members() => context.Core.Configuration.Members.Where(member => !member.IsReadReplica).Select(member => member.Id);
+    private IEnumerable<NodeId> Members() =>
+        context.Core.Configuration.Members.Where(member => !member.IsReadReplica).Select(member => member.Id);
 
     // The member's quota; null if it has not responded lately, or has none.
-    private long? QuotaOf(NodeId member) => poller.LastOf(member)?.MemoryQuotaBytes is > 0 and long bytes ? Math.Clamp(bytes, Setting.Min, Setting.Max) : null;
+    private long? QuotaOf(NodeId member) =>
+        poller.LastOf(member)?.MemoryQuotaBytes is > 0 and long bytes
+            ? Math.Clamp(bytes, Setting.Min, Setting.Max)
+            : null;
 
     private void Update()
     {
@@ -74,7 +93,10 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
         NodeId[] small = [.. Members().Where(id => QuotaOf(id) < NeededBy(id, view, quota))];
         if (!small.SequenceEqual(context.SmallMembers.Select(known => known.Id)))
         {
-            context.SmallMembers = [.. small.Select(id => new SmallMember(id, QuotaOf(id)!.Value, NeededBy(id, view, quota)))];
+            context.SmallMembers =
+            [
+                .. small.Select(id => new SmallMember(id, QuotaOf(id)!.Value, NeededBy(id, view, quota))),
+            ];
         }
     }
 
@@ -87,8 +109,12 @@ internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, Job
 
         // A quota far below the store's size is left from a time when a majority was too small. It excuses no voter.
         long neededBytes = NeededBytes(view, Math.Max(current, view.LiveBytes / 8 * 7));
-        return voters.Where(voter => waitsForSilent || !poller.IsDown(voter)).Select(QuotaOrCurrent)
-            .Where(bytes => bytes >= neededBytes).Append(onMajority).Min();
+        return voters
+            .Where(voter => waitsForSilent || !poller.IsDown(voter))
+            .Select(QuotaOrCurrent)
+            .Where(bytes => bytes >= neededBytes)
+            .Append(onMajority)
+            .Min();
 
         long QuotaOrCurrent(NodeId voter) => QuotaOf(voter) ?? current;
     }

@@ -2,13 +2,18 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Asks the members which <see cref="RulesVersion"/> they support, before an operator finalizes an upgrade. Event loop only.</summary>
+/// <summary>
+/// Asks the members which <see cref="RulesVersion"/> they support, before an operator finalizes an upgrade. Event loop
+/// only.
+/// </summary>
 /// <remarks>Responses to earlier polls do not count, because a member may have been downgraded since.</remarks>
 internal sealed class RulesVersionPoller(LoopContext context, PeerRpc rpc) : LoopComponent
 {
     public override void Register(InputRouter inputs) => inputs.Add<RulesVersionsInput>(Handle);
 
-    /// <summary>Responds once, with each member's newest supported version. Members have one election timeout to respond.</summary>
+    /// <summary>
+    /// Responds once, with each member's newest supported version. Members have one election timeout to respond.
+    /// </summary>
     private void Handle(RulesVersionsInput input)
     {
         Dictionary<NodeId, RulesVersion> supported = [];

@@ -5,12 +5,17 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>On the leader: compacts history before it fills so many disks that puts fail. The cluster's quota does the same in the state machine, which
-/// cannot know the disks of single nodes. Event loop only.</summary>
-internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, JobProposer proposer, Applier applier) : LoopComponent
+/// <summary>
+/// On the leader: compacts history before it fills so many disks that puts fail. The cluster's quota does the same in
+/// the state machine, which cannot know the disks of single nodes. Event loop only.
+/// </summary>
+internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, JobProposer proposer, Applier applier)
+    : LoopComponent
 {
-    /// <summary>History stays while it is below the state's size, or the log's reserve, divided by this. Compacting so little would only break
-    /// watches.</summary>
+    /// <summary>
+    /// History stays while it is below the state's size, or the log's reserve, divided by this. Compacting so little
+    /// would only break watches.
+    /// </summary>
     private const int MinHistoryDivisor = 16;
 
     // The largest state that fits on the disks of a majority, and the term in which it was reported.
@@ -52,8 +57,10 @@ internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, J
         _term = context.Core.Term;
     }
 
-    /// <summary>A silent voter may well have space, and compacted history never comes back. So that voter is given up only once it is down, and puts are
-    /// refused without it.</summary>
+    /// <summary>
+    /// A silent voter may well have space, and compacted history never comes back. So that voter is given up only once
+    /// it is down, and puts are refused without it.
+    /// </summary>
     private long DiskQuotaOf(NodeId voter)
     {
         if (poller.LastOf(voter) is { } report)
@@ -67,7 +74,10 @@ internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, J
     private void Compact(KvView view)
     {
         long account = view.Table<AuthView>().IsEnabled ? AuthAccount.ClusterNumber : 0;
-        ReadOnlyMemory<byte> command = GuardedCommand.Encode(new Credential(account), CompactCommand.Encode(view.MiddleRevision));
+        ReadOnlyMemory<byte> command = GuardedCommand.Encode(
+            new Credential(account),
+            CompactCommand.Encode(view.MiddleRevision)
+        );
         if (proposer.TryPropose(command, freesSpace: true))
         {
             context.DiskCompactedRevision = view.MiddleRevision;

@@ -5,32 +5,51 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Leases;
 
-/// <summary>Proposes the entries that expire leases and old idempotency results. Expiry goes through the log, so that all nodes agree. Event loop
-/// only.</summary>
-/// <remarks>A lease lives for its TTL after the response to its last renewal (<see cref="LeaseResponseTimes"/>). A renewal that is sent within that time is
-/// ahead of the expiry in the log, however long the log stalls.</remarks>
-internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier, LeaseRenewals renewals) : LoopComponent
+/// <summary>
+/// Proposes the entries that expire leases and old idempotency results. Expiry goes through the log, so that all nodes
+/// agree. Event loop only.
+/// </summary>
+/// <remarks>
+/// A lease lives for its TTL after the response to its last renewal (<see cref="LeaseResponseTimes"/>). A renewal that
+/// is sent within that time is ahead of the expiry in the log, however long the log stalls.
+/// </remarks>
+internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier, LeaseRenewals renewals)
+    : LoopComponent
 {
-    /// <summary>While leases can expire, an entry advances the cluster time at least this often, so that every node can report their remaining TTL.</summary>
+    /// <summary>
+    /// While leases can expire, an entry advances the cluster time at least this often, so that every node can report
+    /// their remaining TTL.
+    /// </summary>
     private const int MaxTimeIntervalMs = 1000;
 
-    /// <summary>A new leader starts with this interval, and doubles it. The time after a leader's last entry is lost, and leases must also end if no leader
-    /// lasts for a second.</summary>
+    /// <summary>
+    /// A new leader starts with this interval, and doubles it. The time after a leader's last entry is lost, and leases
+    /// must also end if no leader lasts for a second.
+    /// </summary>
     private const int MinTimeIntervalMs = 100;
 
-    /// <summary>How many leases and keys one entry may expire, unless expiry is overdue. A small limit keeps other writes from stalling when thousands of
-    /// leases expire at once.</summary>
+    /// <summary>
+    /// How many leases and keys one entry may expire, unless expiry is overdue. A small limit keeps other writes from
+    /// stalling when thousands of leases expire at once.
+    /// </summary>
     private const int MinWork = 16;
 
-    /// <summary>For every <see cref="OverdueMsPerWork"/> milliseconds that expiry is overdue, a log entry may expire one additional lease or key.</summary>
+    /// <summary>
+    /// For every <see cref="OverdueMsPerWork"/> milliseconds that expiry is overdue, a log entry may expire one
+    /// additional lease or key.
+    /// </summary>
     private const int OverdueMsPerWork = 8;
 
-    /// <summary>The leader has stalled if it has applied none of its pending entries for this long, or has not run at all. An idle loop wakes twice as
-    /// often.</summary>
+    /// <summary>
+    /// The leader has stalled if it has applied none of its pending entries for this long, or has not run at all. An
+    /// idle loop wakes twice as often.
+    /// </summary>
     private const int StallMs = 500;
 
-    /// <summary>After a stall, nothing expires for this long, so that renewals in sockets and queues reach the log first. The pause is shorter than
-    /// <see cref="StallMs"/>, so that leases also end on a leader that stalls again and again.</summary>
+    /// <summary>
+    /// After a stall, nothing expires for this long, so that renewals in sockets and queues reach the log first. The
+    /// pause is shorter than <see cref="StallMs"/>, so that leases also end on a leader that stalls again and again.
+    /// </summary>
     private const int PauseMs = 400;
 
     private readonly Func<KvLease, bool> _mayEnd = applier.LeaseResponses.HasLivedItsTtl;
@@ -88,8 +107,8 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             return;
         }
 
-        // Estimate the current cluster time: take the last applied entry's timestamp, and add the time that has passed since that entry was applied. If the
-        // estimated cluster time is too early, leases merely expire later.
+        // Estimate the current cluster time: take the last applied entry's timestamp, and add the time that has passed
+        // since that entry was applied. If the estimated cluster time is too early, leases merely expire later.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
         if (overdueMs >= 0 && context.NowMs >= _pausedUntilMs && TryExpire(store, idleMs, overdueMs))
@@ -107,8 +126,9 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     {
         long work = Math.Clamp(MinWork + (overdueMs / OverdueMsPerWork), MinWork, ExpireLeasesCommand.MaxWork);
 
-        // The cutoff must come before the end of every lease that a pending entry changes, because nobody has checked when its holder got a response. A
-        // grant or a renewal ends at least the shortest TTL after the last applied entry. A checkpoint may end a lease at its own time.
+        // The cutoff must come before the end of every lease that a pending entry changes, because nobody has checked
+        // when its holder got a response. A grant or a renewal ends at least the shortest TTL after the last applied
+        // entry. A checkpoint may end a lease at its own time.
         long aheadMs = renewals.IsCheckpointing ? -1 : Math.Min(idleMs, KvLease.MinTtlMs - 1);
         long cutoffMs = store.FindExpiryCutoff(applier.ClusterTimeMs + aheadMs, work, _mayEnd);
         if (cutoffMs < Math.Max(0, store.ExpiryMs(context.Core.Term)))

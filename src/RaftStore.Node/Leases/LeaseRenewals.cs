@@ -6,13 +6,21 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Leases;
 
-/// <summary>Renews leases in the leader's memory, and checkpoints those whose renewals have stopped (ADR 42). Event loop only.</summary>
-/// <remarks>A lease that is <see cref="KvLease.IsRenewedInMemory"/> cannot expire, so the log need not hear of its renewals. A new leader does not know when
-/// the leases that it inherits were last renewed. It checkpoints them as renewed at its takeover, which the next leader then cannot repeat.</remarks>
+/// <summary>
+/// Renews leases in the leader's memory, and checkpoints those whose renewals have stopped (ADR 42). Event loop only.
+/// </summary>
+/// <remarks>
+/// A lease that is <see cref="KvLease.IsRenewedInMemory"/> cannot expire, so the log need not hear of its renewals. A
+/// new leader does not know when the leases that it inherits were last renewed. It checkpoints them as renewed at its
+/// takeover, which the next leader then cannot repeat.
+/// </remarks>
 internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>A lease is checkpointed once it has not been renewed for two thirds of its TTL, or for this long. So a change of leader adds no more than this
-    /// to the life of an abandoned lease. Renewals that are even rarer cost little in the log.</summary>
+    /// <summary>
+    /// A lease is checkpointed once it has not been renewed for two thirds of its TTL, or for this long. So a change of
+    /// leader adds no more than this to the life of an abandoned lease. Renewals that are even rarer cost little in the
+    /// log.
+    /// </summary>
     private const long MaxIdleMs = 300_000;
 
     /// <summary>The leases that become idle within this many milliseconds share a log entry.</summary>
@@ -44,8 +52,12 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
     /// <summary>The latest time of the response to a renewal in memory that has arrived by now.</summary>
     private long ResponseMs => context.NowMs + LeaseReport.ResponseTimeMs;
 
-    /// <summary>Reports on leases, and renews those that can be renewed in memory if <paramref name="renews"/> is true.</summary>
-    /// <returns>An element for each lease; none unless this node has taken over as the leader of the given term.</returns>
+    /// <summary>
+    /// Reports on leases, and renews those that can be renewed in memory if <paramref name="renews"/> is true.
+    /// </summary>
+    /// <returns>
+    /// An element for each lease; none unless this node has taken over as the leader of the given term.
+    /// </returns>
     public LeaseTime[] Handle(long term, long[] ids, bool renews)
     {
         if (_term == 0 || term != _term)
@@ -134,9 +146,16 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
             return false;
         }
 
-        long[] due = [.. _queue.TakeWhile(queued => queued.CheckMs <= context.NowMs).Take(CheckpointLeasesCommand.MaxCount).Select(queued => queued.Id)];
+        long[] due =
+        [
+            .. _queue
+                .TakeWhile(queued => queued.CheckMs <= context.NowMs)
+                .Take(CheckpointLeasesCommand.MaxCount)
+                .Select(queued => queued.Id),
+        ];
         Array.ForEach(due, id => Requeue(id, _leases[id]));
-        return TryCheckpoint(Array.FindAll(due, id => _leases[id].CheckMs <= context.NowMs)) && due.Length == CheckpointLeasesCommand.MaxCount;
+        return TryCheckpoint(Array.FindAll(due, id => _leases[id].CheckMs <= context.NowMs))
+            && due.Length == CheckpointLeasesCommand.MaxCount;
     }
 
     private bool TryCheckpoint(long[] ids)
@@ -148,7 +167,9 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
 
         // The ages count back from the entry's time, so that must not be older than this iteration.
         context.Core.ProposalTimeMs = context.NowMs;
-        CheckpointLeasesCommand command = new([.. ids.Select(id => (id, context.NowMs - (_leases.GetValueOrDefault(id)?.RenewedMs ?? _inheritedMs)))]);
+        CheckpointLeasesCommand command = new([
+            .. ids.Select(id => (id, context.NowMs - (_leases.GetValueOrDefault(id)?.RenewedMs ?? _inheritedMs))),
+        ]);
         if (!proposer.TryPropose(command))
         {
             return false;

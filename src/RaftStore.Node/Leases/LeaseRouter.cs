@@ -3,7 +3,10 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Leases;
 
-/// <summary>Takes requests about leases to the leader's <see cref="LeaseRenewals"/>, and their responses back. It never retries. Event loop only.</summary>
+/// <summary>
+/// Takes requests about leases to the leader's <see cref="LeaseRenewals"/>, and their responses back. It never retries.
+/// Event loop only.
+/// </summary>
 internal sealed class LeaseRouter(LoopContext context, PeerRpc rpc, LeaseRenewals renewals) : LoopComponent
 {
     // Requests wait for Submit. While inputs are handled, the loop's clock may be older than they are.
@@ -29,7 +32,9 @@ internal sealed class LeaseRouter(LoopContext context, PeerRpc rpc, LeaseRenewal
             if (context.Core.Configuration.Find(request.From) is not null)
             {
                 LeaseTime[] leases = renewals.Handle(request.Term, request.Leases, request.Renews);
-                context.Outbox.Send(new LeaseResponse(context.Self, request.From, context.Core.Term, request.Id, leases));
+                context.Outbox.Send(
+                    new LeaseResponse(context.Self, request.From, context.Core.Term, request.Id, leases)
+                );
             }
         }
 
@@ -59,6 +64,10 @@ internal sealed class LeaseRouter(LoopContext context, PeerRpc rpc, LeaseRenewal
             Complete(leases: null);
         }
 
-        void Complete(LeaseTime[]? leases) => context.Respond(input.Completion, leases?.Length == input.Leases.Length ? new LeaseReport(term, leases) : null);
+        void Complete(LeaseTime[]? leases) =>
+            context.Respond(
+                input.Completion,
+                leases?.Length == input.Leases.Length ? new LeaseReport(term, leases) : null
+            );
     }
 }

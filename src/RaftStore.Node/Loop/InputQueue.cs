@@ -3,14 +3,21 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>The event loop's input queue. Any thread may add inputs. The loop takes all queued inputs at once, by swapping two arrays under a short lock. The
-/// queue limits the number of requests, their total size, and the total size of frames. Notifications of completed work need no limit, because the amount of
-/// pending work is already limited.</summary>
-/// <remarks>Reads that wait for a ReadIndex are on a lock-free stack. Only the first one since the last <see cref="TakeAll"/> takes the lock.</remarks>
+/// <summary>
+/// The event loop's input queue. Any thread may add inputs. The loop takes all queued inputs at once, by swapping two
+/// arrays under a short lock. The queue limits the number of requests, their total size, and the total size of frames.
+/// Notifications of completed work need no limit, because the amount of pending work is already limited.
+/// </summary>
+/// <remarks>
+/// Reads that wait for a ReadIndex are on a lock-free stack. Only the first one since the last <see cref="TakeAll"/>
+/// takes the lock.
+/// </remarks>
 internal sealed class InputQueue(NodeOptions options)
 {
-    /// <summary>The maximum total size of the queued frames: enough for eight peers with 8 MiB in flight each. Frames beyond this limit are dropped, as if the
-    /// network had lost them.</summary>
+    /// <summary>
+    /// The maximum total size of the queued frames: enough for eight peers with 8 MiB in flight each. Frames beyond
+    /// this limit are dropped, as if the network had lost them.
+    /// </summary>
     public const long MaxFrameBytes = 64L << 20;
 
     /// <summary>The maximum number of queued status, admin and capture requests.</summary>
@@ -97,7 +104,10 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds forwarded writes. Writes that exceed a limit are queued with a refusal reason, and the event loop sends the refusal.</summary>
+    /// <summary>
+    /// Adds forwarded writes. Writes that exceed a limit are queued with a refusal reason, and the event loop sends the
+    /// refusal.
+    /// </summary>
     /// <returns>False if the writes were dropped because too many bytes are waiting.</returns>
     public bool TryAdd(ForwardRequest request, int frameBytes)
     {
@@ -140,7 +150,9 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Returns all inputs that arrived since the last call. The result is valid until the next call. Event loop only.</summary>
+    /// <summary>
+    /// Returns all inputs that arrived since the last call. The result is valid until the next call. Event loop only.
+    /// </summary>
     public ReadOnlySpan<object> TakeAll()
     {
         Array.Clear(_taken, 0, _takenCount);
@@ -168,8 +180,10 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
-    /// <param name="forReads">True if a new read request should also end the wait. Pass false while a ReadIndex request is pending, because new reads must wait
-    /// for that request anyway.</param>
+    /// <param name="forReads">
+    /// True if a new read request should also end the wait. Pass false while a ReadIndex request is pending, because
+    /// new reads must wait for that request anyway.
+    /// </param>
     /// <returns>True if there is input.</returns>
     public bool Wait(int timeoutMs, bool forReads = true)
     {
@@ -208,7 +222,9 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds a request that is neither a read nor a write, such as a question about leases or a change of members.</summary>
+    /// <summary>
+    /// Adds a request that is neither a read nor a write, such as a question about leases or a change of members.
+    /// </summary>
     /// <returns>False if the node has stopped, or if too many such requests are waiting.</returns>
     public bool TryAddControlRequest(object input)
     {
@@ -252,7 +268,10 @@ internal sealed class InputQueue(NodeOptions options)
         return false;
     }
 
-    /// <summary>Pushes a read unless the stack is empty. The first read was admitted under the lock, so even a stopping loop takes the stack.</summary>
+    /// <summary>
+    /// Pushes a read unless the stack is empty. The first read was admitted under the lock, so even a stopping loop
+    /// takes the stack.
+    /// </summary>
     private bool TryJoinReads(ReadWaiter read)
     {
         if (IsClosed || !TryCountWaiters(1))

@@ -1,16 +1,23 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Routes each input to the components that registered for its type, with one lookup per input. Event loop only.</summary>
+/// <summary>
+/// Routes each input to the components that registered for its type, with one lookup per input. Event loop only.
+/// </summary>
 internal sealed class InputRouter(RaftNode core)
 {
     private readonly Dictionary<Type, Action<object>> _handlers = [];
 
-    /// <summary>Registers a handler for inputs of exactly this type. Several handlers for one type run in the order of registration.</summary>
+    /// <summary>
+    /// Registers a handler for inputs of exactly this type. Several handlers for one type run in the order of
+    /// registration.
+    /// </summary>
     public void Add<T>(Action<T> handler)
         where T : class
     {
         Action<object> untyped = input => handler((T)input);
-        _handlers[typeof(T)] = _handlers.TryGetValue(typeof(T), out Action<object>? earlier) ? earlier + untyped : untyped;
+        _handlers[typeof(T)] = _handlers.TryGetValue(typeof(T), out Action<object>? earlier)
+            ? earlier + untyped
+            : untyped;
     }
 
     /// <summary>Passes an input to its handlers. Messages without a handler go to the Raft core.</summary>

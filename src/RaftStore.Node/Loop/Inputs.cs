@@ -2,7 +2,10 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Writes forwarded by another member. If the input queue has no room for the writes, <c>Refusal</c> holds the reason for refusing them.</summary>
+/// <summary>
+/// Writes forwarded by another member. If the input queue has no room for the writes, <c>Refusal</c> holds the reason
+/// for refusing them.
+/// </summary>
 internal sealed record ForwardedWritesInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>
@@ -33,7 +36,12 @@ internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictiona
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);
 
 /// <summary>A local request to ask the leader about leases, and optionally to renew them in its memory.</summary>
-internal sealed record LeasesInput(long[] Leases, bool Renews, TaskCompletionSource<LeaseReport?> Completion, long DeadlineMs);
+internal sealed record LeasesInput(
+    long[] Leases,
+    bool Renews,
+    TaskCompletionSource<LeaseReport?> Completion,
+    long DeadlineMs
+);
 
 /// <summary>Only ends the event loop's sleep.</summary>
 internal sealed record WakeInput;

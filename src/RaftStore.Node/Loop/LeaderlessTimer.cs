@@ -2,12 +2,15 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Measures how long there has been no leader. During an election, client requests wait for the new leader. If no leader appears within the sum of the
-/// minimum and maximum election timeouts, this node probably cannot reach a majority. Once the timer has expired, requests fail at once, so that clients can
-/// try another node. Event loop only.</summary>
+/// <summary>
+/// Measures how long there has been no leader. During an election, client requests wait for the new leader. If no
+/// leader appears within the sum of the minimum and maximum election timeouts, this node probably cannot reach a
+/// majority. Once the timer has expired, requests fail at once, so that clients can try another node. Event loop only.
+/// </summary>
 internal sealed class LeaderlessTimer(LoopContext context) : LoopComponent
 {
-    private readonly long _timeoutMs = (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;
+    private readonly long _timeoutMs =
+        (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;
     private long _sinceMs = context.NowMs;
 
     /// <summary>True if there has been no leader for longer than an election should take.</summary>

@@ -1,7 +1,10 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Reads old log entries from disk for lagging followers, one piece at a time, in request order. Read replicas come last. The worker has its
-/// own thread, so that it blocks neither the event loop nor log writes. In a simulation, the simulator runs the worker instead.</summary>
+/// <summary>
+/// Reads old log entries from disk for lagging followers, one piece at a time, in request order. Read replicas come
+/// last. The worker has its own thread, so that it blocks neither the event loop nor log writes. In a simulation, the
+/// simulator runs the worker instead.
+/// </summary>
 public sealed class LogFetchWorker
 {
     private readonly object _gate = new();
@@ -75,7 +78,8 @@ public sealed class LogFetchWorker
         }
         catch (DataDirectoryException damage)
         {
-            // Damage to old log entries is not fatal: they are already applied, so a new snapshot makes them unnecessary.
+            // Damage to old log entries is not fatal: they are already applied, so a new snapshot makes them
+            // unnecessary.
             _inputs.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
             _inputs.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }

@@ -1,17 +1,23 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>The event loop's view of the log on disk: pending requests, free space, duration of syncs. Event loop only.</summary>
+/// <summary>
+/// The event loop's view of the log on disk: pending requests, free space, duration of syncs. Event loop only.
+/// </summary>
 internal sealed class LogState
 {
     /// <summary>The overhead of one log record: the record header, the batch header and padding.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>The cap on the write size that <see cref="RecordShortfall"/> records, in bytes. Without the cap, one huge write that did not fit could make the
-    /// disk count as full for a long time, even for small writes.</summary>
+    /// <summary>
+    /// The cap on the write size that <see cref="RecordShortfall"/> records, in bytes. Without the cap, one huge write
+    /// that did not fit could make the disk count as full for a long time, even for small writes.
+    /// </summary>
     private const long MaxShortfallBytes = 1 << 20;
 
-    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. The log needs these last segments for the entries that arrive
-    /// while a snapshot is being written.</summary>
+    /// <summary>
+    /// The disk counts as nearly full once the log can grow by only this many segments. The log needs these last
+    /// segments for the entries that arrive while a snapshot is being written.
+    /// </summary>
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;
@@ -33,14 +39,19 @@ internal sealed class LogState
     /// <summary>The log's length since the last purge, in bytes.</summary>
     public long LengthBytes { get; private set; }
 
-    /// <summary>False while the disk is full. The disk counts as full if a snapshot would not fit. The disk also counts as full if the log has only its
-    /// emergency reserve left (<see cref="NodeOptions.LogReserveBytes"/>), unless more space is being preallocated.</summary>
+    /// <summary>
+    /// False while the disk is full. The disk counts as full if a snapshot would not fit. The disk also counts as full
+    /// if the log has only its emergency reserve left (<see cref="NodeOptions.LogReserveBytes"/>), unless more space is
+    /// being preallocated.
+    /// </summary>
     public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
     public DiskShortage? Shortage { get; private set; }
 
-    /// <summary>True if the disk is nearly full: soon the log must stop growing, because the next snapshot needs the space.</summary>
+    /// <summary>
+    /// True if the disk is nearly full: soon the log must stop growing, because the next snapshot needs the space.
+    /// </summary>
     public bool IsDiskFilling { get; private set; }
 
     /// <summary>True if the disk is nearly full and a snapshot would free part of the log.</summary>
@@ -55,17 +66,28 @@ internal sealed class LogState
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
-    /// <summary>True while the log's thread is preallocating space. Entries that do not fit in the log yet can wait until the preallocation finishes.</summary>
+    /// <summary>
+    /// True while the log's thread is preallocating space. Entries that do not fit in the log yet can wait until the
+    /// preallocation finishes.
+    /// </summary>
     public bool IsPreallocating { get; private set; }
 
-    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. More space may be available once the pending
-    /// writes complete.</summary>
+    /// <summary>
+    /// True if the log has space for the pending writes plus this many bytes, without using the reserve. More space may
+    /// be available once the pending writes complete.
+    /// </summary>
     /// <param name="bytes">An upper bound of the log space needed.</param>
-    /// <param name="freesSpace">True for commands that shrink the store. Commands that free space may use half of the log's reserve.</param>
-    public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
+    /// <param name="freesSpace">
+    /// True for commands that shrink the store. Commands that free space may use half of the log's reserve.
+    /// </param>
+    public bool HasSpaceFor(long bytes, bool freesSpace = false) =>
+        Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
-    /// <summary>Returns how many leading batches fit in the log. A follower may use three quarters of the log's reserve, whereas a leader uses at most half.
-    /// A follower needs more reserved space than a leader, because entries keep arriving until the leader learns that the follower's disk is full.</summary>
+    /// <summary>
+    /// Returns how many leading batches fit in the log. A follower may use three quarters of the log's reserve, whereas
+    /// a leader uses at most half. A follower needs more reserved space than a leader, because entries keep arriving
+    /// until the leader learns that the follower's disk is full.
+    /// </summary>
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
@@ -86,13 +108,19 @@ internal sealed class LogState
         return count;
     }
 
-    /// <summary>Records the size of a write that did not fit in the log, although no other writes were pending. The disk counts as full until the log has space
-    /// for the recorded size.</summary>
-    public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
+    /// <summary>
+    /// Records the size of a write that did not fit in the log, although no other writes were pending. The disk counts
+    /// as full until the log has space for the recorded size.
+    /// </summary>
+    public void RecordShortfall(long bytes) =>
+        _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of the given length may take.</summary>
-    /// <remarks>Each log record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. To allow for waste at the end
-    /// of a segment, a large record counts as twice its length. The log's reserve covers the little space that small records waste.</remarks>
+    /// <remarks>
+    /// Each log record has a header. If a record does not fit in the current segment, the rest of the segment is
+    /// wasted. To allow for waste at the end of a segment, a large record counts as twice its length. The log's reserve
+    /// covers the little space that small records waste.
+    /// </remarks>
     public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
@@ -110,7 +138,9 @@ internal sealed class LogState
         _writer.Enqueue(request);
     }
 
-    /// <summary>Handles the completion of a write request and of all earlier requests, and reports them to the core in order.</summary>
+    /// <summary>
+    /// Handles the completion of a write request and of all earlier requests, and reports them to the core in order.
+    /// </summary>
     public void Finished(in LogCompletion completion, RaftNode core)
     {
         if (completion.SyncMicroseconds > 0)
@@ -125,7 +155,9 @@ internal sealed class LogState
             LengthBytes = completion.LogBytes;
         }
 
-        while (_pending.TryPeek(out (PersistToken Token, long Bytes) first) && first.Token.Value <= completion.Token.Value)
+        while (
+            _pending.TryPeek(out (PersistToken Token, long Bytes) first) && first.Token.Value <= completion.Token.Value
+        )
         {
             _pending.Dequeue();
             PendingBytes -= first.Bytes;
@@ -133,17 +165,27 @@ internal sealed class LogState
         }
     }
 
-    /// <summary>Polls the free space. Each completed log write reports the free space, but no such reports arrive while the node refuses all writes.</summary>
+    /// <summary>
+    /// Polls the free space. Each completed log write reports the free space, but no such reports arrive while the node
+    /// refuses all writes.
+    /// </summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
-    /// <summary>The minimum number of log bytes that could be deleted after a new snapshot. One segment is subtracted from the log's length, because only whole
-    /// segments can be deleted.</summary>
+    /// <summary>
+    /// The minimum number of log bytes that could be deleted after a new snapshot. One segment is subtracted from the
+    /// log's length, because only whole segments can be deleted.
+    /// </summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
-    /// <summary>The disk space that is free, or that the log holds and can give back, in bytes. The log always keeps a segment.</summary>
+    /// <summary>
+    /// The disk space that is free, or that the log holds and can give back, in bytes. The log always keeps a segment.
+    /// </summary>
     public long UsableBytes => _writer.FreeBytes + LengthBytes + _reservedBytes - _writer.SegmentBytes;
 
-    /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also returns its unused space to the file system.</summary>
+    /// <summary>
+    /// Keeps this many bytes free for snapshots. If the disk is nearly full, the log also returns its unused space to
+    /// the file system.
+    /// </summary>
     public void LeaveFree(long neededBytes)
     {
         long freeBytes = _writer.FreeBytes;
@@ -156,15 +198,20 @@ internal sealed class LogState
     /// <summary>Entries after this index can be read from disk.</summary>
     public long BaseIndex => _writer.Reader.Base.Index;
 
-    /// <summary>Deletes log segments that were kept for followers, if the snapshot at <paramref name="index"/> covers them. Keeps all entries after the index
-    /// <paramref name="neededAfter"/>.</summary>
+    /// <summary>
+    /// Deletes log segments that were kept for followers, if the snapshot at <paramref name="index"/> covers them.
+    /// Keeps all entries after the index <paramref name="neededAfter"/>.
+    /// </summary>
     public void Release(long index, long neededAfter) => _writer.RequestPurge(index, neededAfter);
 
-    /// <summary>Purges the log up to the durable snapshot at <paramref name="index"/>. Entries after <paramref name="neededAfter"/> are kept for lagging
-    /// followers.</summary>
+    /// <summary>
+    /// Purges the log up to the durable snapshot at <paramref name="index"/>. Entries after
+    /// <paramref name="neededAfter"/> are kept for lagging followers.
+    /// </summary>
     public void Purge(long index, long neededAfter)
     {
-        // Pending requests may report the log's length from before the purge. Ignore such reports, because the old log length would trigger another snapshot.
+        // Pending requests may report the log's length from before the purge. Ignore such reports, because the old log
+        // length would trigger another snapshot.
         _purgedAfter = _newest;
         LengthBytes = 0;
         _writer.RequestPurge(index, neededAfter);

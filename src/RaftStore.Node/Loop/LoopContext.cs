@@ -32,7 +32,10 @@ internal sealed class LoopContext
 
     public CompletionBatch Completions { get; } = new();
 
-    /// <summary>Why this node is quarantined; null unless its state is known to be wrong. A quarantined node serves no data and does not lead.</summary>
+    /// <summary>
+    /// Why this node is quarantined; null unless its state is known to be wrong. A quarantined node serves no data and
+    /// does not lead.
+    /// </summary>
     public QuarantineInfo? Divergence { get; set; }
 
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
@@ -47,14 +50,17 @@ internal sealed class LoopContext
     /// <summary>True if the state in memory is complete and not known to be wrong.</summary>
     public bool HasGoodState => Loading is null && Divergence is null;
 
-    /// <summary>Why reads of this node's state are refused; <see cref="RefusalReason.None"/> if reads are allowed.</summary>
-    public RefusalReason StateRefusal => this switch
-    {
-        { Loading: not null } => RefusalReason.Loading,
-        { Divergence: not null } => RefusalReason.Diverged,
-        { LostFiles: not null } => RefusalReason.FilesLost,
-        _ => RefusalReason.None,
-    };
+    /// <summary>
+    /// Why reads of this node's state are refused; <see cref="RefusalReason.None"/> if reads are allowed.
+    /// </summary>
+    public RefusalReason StateRefusal =>
+        this switch
+        {
+            { Loading: not null } => RefusalReason.Loading,
+            { Divergence: not null } => RefusalReason.Diverged,
+            { LostFiles: not null } => RefusalReason.FilesLost,
+            _ => RefusalReason.None,
+        };
 
     /// <summary>The last damaged snapshot from another node; null if there was none.</summary>
     public RefusedSnapshot? RefusedSnapshot { get; set; }
@@ -65,19 +71,31 @@ internal sealed class LoopContext
     /// <summary>Where this node's log was last found damaged on disk; null if no damage was found.</summary>
     public DamagedLog? DamagedLog { get; set; }
 
-    /// <summary>The rules version of the applied state. A rules version takes effect only if every member supports it.</summary>
+    /// <summary>
+    /// The rules version of the applied state. A rules version takes effect only if every member supports it.
+    /// </summary>
     public RulesVersion Rules { get; set; }
 
-    /// <summary>True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.</summary>
+    /// <summary>
+    /// True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.
+    /// </summary>
     public bool IsLowOnMemory { get; set; }
 
-    /// <summary>The least index of a snapshot that this quarantined node needs from the leader; 0 if it needs none.</summary>
+    /// <summary>
+    /// The least index of a snapshot that this quarantined node needs from the leader; 0 if it needs none.
+    /// </summary>
     public long NeededSnapshotIndex { get; set; }
 
-    /// <summary>The largest state for which this node's disk has ample space, in bytes; 0 if no compaction would help. Unlimited until measured.</summary>
+    /// <summary>
+    /// The largest state for which this node's disk has ample space, in bytes; 0 if no compaction would help. Unlimited
+    /// until measured.
+    /// </summary>
     public long DiskQuotaBytes { get; set; } = KvLimits.None;
 
-    /// <summary>The last revision up to which this node, as the leader, compacted history for lack of disk space; 0 if it never has.</summary>
+    /// <summary>
+    /// The last revision up to which this node, as the leader, compacted history for lack of disk space; 0 if it never
+    /// has.
+    /// </summary>
     public long DiskCompactedRevision { get; set; }
 
     /// <summary>When a small write through this node was last refused for lack of disk space.</summary>
@@ -93,11 +111,16 @@ internal sealed class LoopContext
     /// <summary>True if this node's spans have a listener.</summary>
     public bool IsTracing => Options.Observer?.Tracing?.HasListeners() == true;
 
-    /// <summary>Continues the trace of another member's request. Returns null if tracing is disabled on this node.</summary>
+    /// <summary>
+    /// Continues the trace of another member's request. Returns null if tracing is disabled on this node.
+    /// </summary>
     public RequestTrace? ContinueTrace(ActivityContext parent) =>
         IsTracing ? new RequestTrace(Options.Observer!.Tracing!, parent, Core.Configuration.Find(Self)?.Name) : null;
 
-    /// <summary>Tells the Raft core whether this node may lead. It must not while its state is corrupt or is being loaded, or its files are lost.</summary>
+    /// <summary>
+    /// Tells the Raft core whether this node may lead. It must not while its state is corrupt or is being loaded, or
+    /// its files are lost.
+    /// </summary>
     public void StateChanged()
     {
         if (StateRefusal == RefusalReason.None)
@@ -110,10 +133,15 @@ internal sealed class LoopContext
         }
     }
 
-    /// <summary>Counts a caller that has stopped waiting. The caller's slot in the input queue is freed at the end of the iteration.</summary>
+    /// <summary>
+    /// Counts a caller that has stopped waiting. The caller's slot in the input queue is freed at the end of the
+    /// iteration.
+    /// </summary>
     public void ReleaseWaiter() => _releasedWaiters++;
 
-    /// <summary>Releases a write's bytes. The bytes count against the input queue's limit until the end of the iteration.</summary>
+    /// <summary>
+    /// Releases a write's bytes. The bytes count against the input queue's limit until the end of the iteration.
+    /// </summary>
     public void ReleaseBytes(WriteWaiter write)
     {
         _releasedBytes += write.HeldBytes;
@@ -122,9 +150,12 @@ internal sealed class LoopContext
 
     public void ReleaseBytes(long bytes) => _releasedBytes += bytes;
 
-    /// <summary>Completes a request at the end of the iteration, after the status is published. This method allocates, so use it only for rare
-    /// requests.</summary>
-    public void Respond<T>(TaskCompletionSource<T> caller, T response) => _responses.Add(() => caller.TrySetResult(response));
+    /// <summary>
+    /// Completes a request at the end of the iteration, after the status is published. This method allocates, so use it
+    /// only for rare requests.
+    /// </summary>
+    public void Respond<T>(TaskCompletionSource<T> caller, T response) =>
+        _responses.Add(() => caller.TrySetResult(response));
 
     /// <summary>Releases input queue capacity and resumes the callers whose requests have completed.</summary>
     public void EndIteration()

@@ -4,21 +4,32 @@ namespace RaftStore.Node.Loop;
 
 /// <summary>Sends messages to the other members. Event loop only.</summary>
 /// <param name="sendFailed">Called with the destination node whenever a frame cannot be sent.</param>
-internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCounters counters, Action<NodeId> sendFailed)
+internal sealed class Outbox(
+    ClusterId cluster,
+    IPeerTransport transport,
+    NodeCounters counters,
+    Action<NodeId> sendFailed
+)
 {
     private readonly List<Heartbeat> _announcements = [];
 
-    /// <summary>While true, Raft's responses are dropped, as if the network had lost them. The others then do without this node, and may let a spare replace
-    /// it.</summary>
+    /// <summary>
+    /// While true, Raft's responses are dropped, as if the network had lost them. The others then do without this node,
+    /// and may let a spare replace it.
+    /// </summary>
     public bool WithholdsPromises { get; set; }
 
-    /// <summary>Holds a heartbeat that only announces a commit until <see cref="Flush"/>, because a forward response may make it redundant.</summary>
+    /// <summary>
+    /// Holds a heartbeat that only announces a commit until <see cref="Flush"/>, because a forward response may make it
+    /// redundant.
+    /// </summary>
     public void Defer(Heartbeat announcement) => _announcements.Add(announcement);
 
     /// <summary>Drops the deferred announcements that another frame has made redundant.</summary>
     /// <param name="to">The frame's receiver.</param>
     /// <param name="commitIndex">The commit index in the frame.</param>
-    public void CommitSent(NodeId to, long commitIndex) => _announcements.RemoveAll(held => held.To == to && held.CommitAtEcho <= commitIndex);
+    public void CommitSent(NodeId to, long commitIndex) =>
+        _announcements.RemoveAll(held => held.To == to && held.CommitAtEcho <= commitIndex);
 
     /// <summary>Sends the deferred announcements.</summary>
     public void Flush()
@@ -66,5 +77,11 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCo
     public FrameEnvelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term);
 
     private static bool IsResponse(Message message) =>
-        message is PreVoteResponse or VoteResponse or AppendEntriesResponse or HeartbeatResponse or InstallSnapshotResponse or RoundTripResponse;
+        message
+            is PreVoteResponse
+                or VoteResponse
+                or AppendEntriesResponse
+                or HeartbeatResponse
+                or InstallSnapshotResponse
+                or RoundTripResponse;
 }

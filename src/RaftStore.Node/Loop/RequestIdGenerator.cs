@@ -1,14 +1,19 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Generates request ids that are unique across restarts, so that a late response cannot match a new request. An id's lower half is a counter. An id's
-/// upper half is chosen at random when the process starts, and again when the counter overflows.</summary>
+/// <summary>
+/// Generates request ids that are unique across restarts, so that a late response cannot match a new request. An id's
+/// lower half is a counter. An id's upper half is chosen at random when the process starts, and again when the counter
+/// overflows.
+/// </summary>
 internal sealed class RequestIdGenerator
 {
     private ulong _random;
     private ulong _run;
     private uint _next;
 
-    /// <summary>Creates a generator whose ids depend on the configured seed, the start time, the term and the node id.</summary>
+    /// <summary>
+    /// Creates a generator whose ids depend on the configured seed, the start time, the term and the node id.
+    /// </summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
         _random = SplitMix64.Mix(options.Seed);

@@ -1,7 +1,9 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Delays a retry to the same leader, so that a stale leader hint cannot cause a busy loop. If the leader or the term changes, the retry is no longer
-/// delayed.</summary>
+/// <summary>
+/// Delays a retry to the same leader, so that a stale leader hint cannot cause a busy loop. If the leader or the term
+/// changes, the retry is no longer delayed.
+/// </summary>
 internal sealed class RetryDelay
 {
     /// <summary>The retry delay, chosen to be longer than a round trip.</summary>

@@ -3,12 +3,16 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Executes admin requests on the leader, from this node and from other members. If an earlier change is in progress, a new change is retried until
-/// its deadline. Event loop only.</summary>
+/// <summary>
+/// Executes admin requests on the leader, from this node and from other members. If an earlier change is in progress, a
+/// new change is retried until its deadline. Event loop only.
+/// </summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComponent
 {
-    /// <summary>The maximum number of admin tasks in progress. While this many tasks are in progress, requests from other members are refused. Admin requests
-    /// are rare, so a low limit is enough.</summary>
+    /// <summary>
+    /// The maximum number of admin tasks in progress. While this many tasks are in progress, requests from other
+    /// members are refused. Admin requests are rare, so a low limit is enough.
+    /// </summary>
     private const int MaxTasks = 64;
 
     private readonly List<AdminTask> _tasks = [];
@@ -18,9 +22,13 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
 
     public override void Register(InputRouter inputs) => inputs.Add<AdminRequest>(Handle);
 
-    /// <summary>Executes an action as soon as possible. <paramref name="callback"/> receives the outcome, or null if nothing was done because this node no
-    /// longer leads.</summary>
-    /// <param name="isRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
+    /// <summary>
+    /// Executes an action as soon as possible. <paramref name="callback"/> receives the outcome, or null if nothing was
+    /// done because this node no longer leads.
+    /// </summary>
+    /// <param name="isRepeated">
+    /// True if the request is a retry, and the leader of an earlier term may have executed it.
+    /// </param>
     public void Begin(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
     {
         AdminTask task = new(action, isRepeated, deadlineMs, callback) { Term = context.Core.Term };
@@ -72,8 +80,10 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
         }
     }
 
-    /// <summary>Executes another member's request if this node is the leader of the request's term. A request from an earlier term is not executed, because
-    /// the sender may already have resent it to another leader.</summary>
+    /// <summary>
+    /// Executes another member's request if this node is the leader of the request's term. A request from an earlier
+    /// term is not executed, because the sender may already have resent it to another leader.
+    /// </summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -83,7 +93,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
 
         if (request.Action is MembershipAction && request.Term <= _termAtStart)
         {
-            // This node may have started the membership change as leader before it restarted, so the outcome is unknown.
+            // This node may have started the membership change as leader before it restarted, so the outcome is
+            // unknown.
             Respond(request, new AdminOutcome(AdminResult.Unknown, NodeId.None));
             return;
         }
@@ -95,14 +106,22 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
             return;
         }
 
-        Begin(request.Action, request.IsRepeated, context.NowMs + request.TimeoutMs, outcome => Respond(request, outcome));
+        Begin(request.Action, request.IsRepeated, context.NowMs + request.TimeoutMs, outcome =>
+            Respond(request, outcome)
+        );
     }
 
-    private void Respond(AdminRequest request, AdminOutcome? outcome)
-        => rpc.Respond(new AdminResponse(context.Self, request.From, context.Core.Term, request.Id, outcome), remember: outcome is not null);
+    private void Respond(AdminRequest request, AdminOutcome? outcome) =>
+        rpc.Respond(
+            new AdminResponse(context.Self, request.From, context.Core.Term, request.Id, outcome),
+            remember: outcome is not null
+        );
 
-    private static AdminOutcome OutcomeAtDeadline(AdminTask task)
-        => new(task is { Stage: AdminStage.Waiting, IsRepeated: false } ? AdminResult.TimedOut : AdminResult.Unknown, task.Member);
+    private static AdminOutcome OutcomeAtDeadline(AdminTask task) =>
+        new(
+            task is { Stage: AdminStage.Waiting, IsRepeated: false } ? AdminResult.TimedOut : AdminResult.Unknown,
+            task.Member
+        );
 
     private void Begin(AdminTask task)
     {
@@ -158,35 +177,47 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
         }
     }
 
-    private void RetryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
+    private void RetryLater(AdminTask task) =>
+        task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
 
-    // The core may refuse a retried change because an earlier attempt succeeded; this method detects that case. The method is called only when no membership
-    // change is pending, so the current configuration is committed.
+    // The core may refuse a retried change because an earlier attempt succeeded; this method detects that case. The
+    // method is called only when no membership change is pending, so the current configuration is committed.
     private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;
-        NodeId done = action is not MembershipAction { Change: var change } ? NodeId.None : change switch
-        {
-            LearnerAddition add => members.Members.LastOrDefault(member => member.Id != add.Replaces && member.Name == add.Name
-                && member.PeerAddress == add.PeerAddress && member.Instance == add.Instance)?.Id ?? NodeId.None,
-            LearnerPromotion promote when members.IsVoter(promote.Id) => promote.Id,
-            MemberRemoval remove when members.WasRemoved(remove.Id) => remove.Id,
-            _ => NodeId.None,
-        };
+        NodeId done = action is not MembershipAction { Change: var change }
+            ? NodeId.None
+            : change switch
+            {
+                LearnerAddition add => members
+                    .Members.LastOrDefault(member =>
+                        member.Id != add.Replaces
+                        && member.Name == add.Name
+                        && member.PeerAddress == add.PeerAddress
+                        && member.Instance == add.Instance
+                    )
+                    ?.Id
+                    ?? NodeId.None,
+                LearnerPromotion promote when members.IsVoter(promote.Id) => promote.Id,
+                MemberRemoval remove when members.WasRemoved(remove.Id) => remove.Id,
+                _ => NodeId.None,
+            };
         return done.IsNone ? null : new AdminOutcome(AdminResult.Done, done);
     }
 
     /// <summary>A task's outcome; null if it is not finished.</summary>
-    private AdminOutcome? OutcomeOf(AdminTask task) => task.Stage switch
-    {
-        AdminStage.Waiting => null,
-        AdminStage.Changing => OutcomeOfChange(task),
-        AdminStage.Transferring => OutcomeOfTransfer(task),
-        _ => throw new NotSupportedException($"Unknown stage {task.Stage}."),
-    };
+    private AdminOutcome? OutcomeOf(AdminTask task) =>
+        task.Stage switch
+        {
+            AdminStage.Waiting => null,
+            AdminStage.Changing => OutcomeOfChange(task),
+            AdminStage.Transferring => OutcomeOfTransfer(task),
+            _ => throw new NotSupportedException($"Unknown stage {task.Stage}."),
+        };
 
-    // A change is finished once this node has applied its entry and the configuration is no longer joint. If the term ends before the change is finished, the
-    // outcome is unknown: a later leader may or may not keep the change's entry.
+    // A change is finished once this node has applied its entry and the configuration is no longer joint. If the term
+    // ends before the change is finished, the outcome is unknown: a later leader may or may not keep the change's
+    // entry.
     private AdminOutcome? OutcomeOfChange(AdminTask task)
     {
         RaftNode core = context.Core;
@@ -195,7 +226,10 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
             return new AdminOutcome(AdminResult.Unknown, task.Member);
         }
 
-        bool isApplied = core.AppliedIndex >= task.Index && core.AppliedIndex >= core.ConfigurationIndex && !core.Configuration.IsJoint;
+        bool isApplied =
+            core.AppliedIndex >= task.Index
+            && core.AppliedIndex >= core.ConfigurationIndex
+            && !core.Configuration.IsJoint;
         return isApplied ? new AdminOutcome(AdminResult.Done, task.Member) : null;
     }
 
@@ -204,10 +238,17 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
         RaftNode core = context.Core;
         if (core.Term != task.Term)
         {
-            return core.Leader.IsNone ? null : new AdminOutcome(core.Leader == task.Member ? AdminResult.Done : AdminResult.TransferFailed, core.Leader);
+            return core.Leader.IsNone
+                ? null
+                : new AdminOutcome(
+                    core.Leader == task.Member ? AdminResult.Done : AdminResult.TransferFailed,
+                    core.Leader
+                );
         }
 
-        return context.IsLeader && core.TransferTarget.IsNone ? new AdminOutcome(AdminResult.TransferFailed, task.Member) : null;
+        return context.IsLeader && core.TransferTarget.IsNone
+            ? new AdminOutcome(AdminResult.TransferFailed, task.Member)
+            : null;
     }
 
     private void End(AdminTask task, AdminOutcome? outcome)
@@ -218,9 +259,14 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComp
 }
 
 /// <summary>An admin action that this node is executing. Event loop only.</summary>
-/// <param name="isRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
+/// <param name="isRepeated">
+/// True if the request is a retry, and the leader of an earlier term may have executed it.
+/// </param>
 /// <param name="deadlineMs">The time at which the caller stops waiting.</param>
-/// <param name="callback">Called with the outcome, or with null if the action was not executed because this node is not the leader of the task's term.</param>
+/// <param name="callback">
+/// Called with the outcome, or with null if the action was not executed because this node is not the leader of the
+/// task's term.
+/// </param>
 internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
 {
     public AdminAction Action { get; } = action;
@@ -260,26 +306,28 @@ internal enum AdminStage
 /// <summary>Translates the core's refusals into results for callers.</summary>
 internal static class AdminResults
 {
-    public static AdminResult Of(MembershipStatus status) => status switch
-    {
-        MembershipStatus.Unchanged => AdminResult.Unchanged,
-        MembershipStatus.NoSuchMember => AdminResult.NoSuchMember,
-        MembershipStatus.NameOrAddressTaken => AdminResult.NameOrAddressTaken,
-        MembershipStatus.ClaimedByAnother => AdminResult.ClaimedByAnother,
-        MembershipStatus.NotALearner => AdminResult.NotALearner,
-        MembershipStatus.NotCaughtUp => AdminResult.NotCaughtUp,
-        MembershipStatus.WouldLoseQuorum => AdminResult.WouldLoseQuorum,
-        MembershipStatus.NoVoterLeft => AdminResult.NoVoterLeft,
-        MembershipStatus.TooManyMembers => AdminResult.TooManyMembers,
-        MembershipStatus.TooSmall => AdminResult.TooSmall,
-        _ => throw new NotSupportedException($"Unknown status {status}."),
-    };
+    public static AdminResult Of(MembershipStatus status) =>
+        status switch
+        {
+            MembershipStatus.Unchanged => AdminResult.Unchanged,
+            MembershipStatus.NoSuchMember => AdminResult.NoSuchMember,
+            MembershipStatus.NameOrAddressTaken => AdminResult.NameOrAddressTaken,
+            MembershipStatus.ClaimedByAnother => AdminResult.ClaimedByAnother,
+            MembershipStatus.NotALearner => AdminResult.NotALearner,
+            MembershipStatus.NotCaughtUp => AdminResult.NotCaughtUp,
+            MembershipStatus.WouldLoseQuorum => AdminResult.WouldLoseQuorum,
+            MembershipStatus.NoVoterLeft => AdminResult.NoVoterLeft,
+            MembershipStatus.TooManyMembers => AdminResult.TooManyMembers,
+            MembershipStatus.TooSmall => AdminResult.TooSmall,
+            _ => throw new NotSupportedException($"Unknown status {status}."),
+        };
 
-    public static AdminResult Of(TransferStatus status) => status switch
-    {
-        TransferStatus.AlreadyLeader => AdminResult.Unchanged,
-        TransferStatus.NoSuchVoter => AdminResult.NoSuchVoter,
-        TransferStatus.Lagging => AdminResult.Lagging,
-        _ => throw new NotSupportedException($"Unknown status {status}."),
-    };
+    public static AdminResult Of(TransferStatus status) =>
+        status switch
+        {
+            TransferStatus.AlreadyLeader => AdminResult.Unchanged,
+            TransferStatus.NoSuchVoter => AdminResult.NoSuchVoter,
+            TransferStatus.Lagging => AdminResult.Lagging,
+            _ => throw new NotSupportedException($"Unknown status {status}."),
+        };
 }

@@ -3,12 +3,17 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node leads, otherwise to the leader. A request that has to wait for a leader is
-/// retried until its deadline. Event loop only.</summary>
-/// <remarks> If the leader is lost, the change is retried with the next leader. Retrying is safe because a request is valid for only one term. Once the new
-/// leader commits its first entry, no further entry of an earlier term can commit. A change cannot take effect twice, because the retry starts only after the
-/// first attempt's outcome is final. </remarks>
-internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
+/// <summary>
+/// Routes local admin requests: to <see cref="AdminExecutor"/> if this node leads, otherwise to the leader. A request
+/// that has to wait for a leader is retried until its deadline. Event loop only.
+/// </summary>
+/// <remarks>
+/// If the leader is lost, the change is retried with the next leader. Retrying is safe because a request is valid for
+/// only one term. Once the new leader commits its first entry, no further entry of an earlier term can commit. A change
+/// cannot take effect twice, because the retry starts only after the first attempt's outcome is final.
+/// </remarks>
+internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor)
+    : LoopComponent
 {
     /// <summary>The maximum number of pending requests. Admin requests are rare, so a low limit is enough.</summary>
     private const int MaxRequests = 64;
@@ -95,8 +100,10 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Ends the waiting requests. Requests in progress have already been ended by <see cref="PeerRpc"/> and <see cref="AdminExecutor"/>, which stop
-    /// before this component.</summary>
+    /// <summary>
+    /// Ends the waiting requests. Requests in progress have already been ended by <see cref="PeerRpc"/> and
+    /// <see cref="AdminExecutor"/>, which stop before this component.
+    /// </summary>
     public override void Stop()
     {
         while (_requests.Count > 0)
@@ -105,7 +112,8 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    private static AdminOutcome NotStarted(PendingAdminRequest pending) => new(pending.IsRepeated ? AdminResult.Unknown : AdminResult.TimedOut, pending.Member);
+    private static AdminOutcome NotStarted(PendingAdminRequest pending) =>
+        new(pending.IsRepeated ? AdminResult.Unknown : AdminResult.TimedOut, pending.Member);
 
     private void Begin(PendingAdminRequest pending)
     {
@@ -114,7 +122,9 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         if (context.IsLeader)
         {
             pending.IsInProgress = true;
-            executor.Begin(pending.Action, pending.IsRepeated, pending.DeadlineMs, outcome => HandleOutcome(pending, outcome));
+            executor.Begin(pending.Action, pending.IsRepeated, pending.DeadlineMs, outcome =>
+                HandleOutcome(pending, outcome)
+            );
         }
         else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
         {
@@ -125,16 +135,30 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
     private void SendToLeader(PendingAdminRequest pending)
     {
         long timeoutMs = pending.DeadlineMs - context.NowMs;
-        AdminRequest request = new(context.Self, context.Core.Leader, context.Core.Term, context.Ids.Next(), timeoutMs, pending.IsRepeated, pending.Action);
+        AdminRequest request = new(
+            context.Self,
+            context.Core.Leader,
+            context.Core.Term,
+            context.Ids.Next(),
+            timeoutMs,
+            pending.IsRepeated,
+            pending.Action
+        );
         AdminOutcome unknown = new(AdminResult.Unknown, pending.Member);
-        if (rpc.TrySend<AdminResponse>(request, pending.DeadlineMs, response => HandleOutcome(pending, response is null ? unknown : response.Outcome)))
+        if (
+            rpc.TrySend<AdminResponse>(request, pending.DeadlineMs, response =>
+                HandleOutcome(pending, response is null ? unknown : response.Outcome)
+            )
+        )
         {
             pending.IsInProgress = true;
             pending.Sent = request;
         }
     }
 
-    /// <summary>Handles a response. A null outcome means that the receiver is not the leader and did not execute the request.</summary>
+    /// <summary>
+    /// Handles a response. A null outcome means that the receiver is not the leader and did not execute the request.
+    /// </summary>
     private void HandleOutcome(PendingAdminRequest pending, AdminOutcome? outcome)
     {
         if (outcome is not { } known)
@@ -146,9 +170,14 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             return;
         }
 
-        // Only membership changes are retried. A leadership transfer is over once the old leader's term ends, whether or not it succeeded.
+        // Only membership changes are retried. A leadership transfer is over once the old leader's term ends, whether
+        // or not it succeeded.
         pending.Member = known.Member;
-        if (known.Result == AdminResult.Unknown && pending.Action is MembershipAction && pending.DeadlineMs > context.NowMs)
+        if (
+            known.Result == AdminResult.Unknown
+            && pending.Action is MembershipAction
+            && pending.DeadlineMs > context.NowMs
+        )
         {
             Retry(pending);
         }
@@ -197,8 +226,10 @@ internal sealed class PendingAdminRequest(AdminInput input)
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The most recent term whose leader was lost before it responded to this request; 0 if that has not happened. The request is resent only to the
-    /// leader of a later term.</summary>
+    /// <summary>
+    /// The most recent term whose leader was lost before it responded to this request; 0 if that has not happened. The
+    /// request is resent only to the leader of a later term.
+    /// </summary>
     public long LostTerm { get; set; }
 
     /// <summary>True if a former leader may have executed the request.</summary>

@@ -4,8 +4,10 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Serves cluster status requests. The leader responds from its own data. A follower asks the leader, and falls back to its own data after a timeout.
-/// Event loop only.</summary>
+/// <summary>
+/// Serves cluster status requests. The leader responds from its own data. A follower asks the leader, and falls back to
+/// its own data after a timeout. Event loop only.
+/// </summary>
 internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, Applier applier) : LoopComponent
 {
     /// <summary>How long to wait for the leader: two round trips on the slowest expected network.</summary>
@@ -19,14 +21,15 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
     }
 
     /// <summary>This node's limits, addressed to itself.</summary>
-    public ClusterStatusResponse Report() => new(context.Self, context.Self, context.Core.Term, Id: 0, View: null)
-    {
-        MaxRulesVersion = context.Options.MaxRulesVersion,
-        MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
-        DiskQuotaBytes = context.DiskQuotaBytes,
-        NeededSnapshotIndex = context.NeededSnapshotIndex,
-        UsedBytes = applier.Store?.Current.UsedBytes ?? 0,
-    };
+    public ClusterStatusResponse Report() =>
+        new(context.Self, context.Self, context.Core.Term, Id: 0, View: null)
+        {
+            MaxRulesVersion = context.Options.MaxRulesVersion,
+            MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
+            DiskQuotaBytes = context.DiskQuotaBytes,
+            NeededSnapshotIndex = context.NeededSnapshotIndex,
+            UsedBytes = applier.Store?.Current.UsedBytes ?? 0,
+        };
 
     private void Handle(ClusterStatusInput input)
     {
@@ -37,12 +40,23 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
         }
 
         long deadlineMs = Math.Min(input.DeadlineMs, context.NowMs + TimeoutMs);
-        rpc.AskStatus(context.Core.Leader, deadlineMs, response => context.Respond(input.Completion, response?.View ?? LocalView()));
+        rpc.AskStatus(context.Core.Leader, deadlineMs, response =>
+            context.Respond(input.Completion, response?.View ?? LocalView())
+        );
     }
 
-    /// <summary>Handles another member's request. A status request changes nothing, so duplicates are harmless.</summary>
+    /// <summary>
+    /// Handles another member's request. A status request changes nothing, so duplicates are harmless.
+    /// </summary>
     private void Handle(ClusterStatusRequest request) =>
-        context.Outbox.Send(Report() with { To = request.From, Id = request.Id, View = context.IsLeader ? LocalView() : null });
+        context.Outbox.Send(
+            Report() with
+            {
+                To = request.From,
+                Id = request.Id,
+                View = context.IsLeader ? LocalView() : null,
+            }
+        );
 
     private ClusterView LocalView()
     {
@@ -54,7 +68,14 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
             bool votes = core.Configuration.KeepsVote(member.Id);
             bool voted = core.Configuration.IsJoint ? core.Configuration.OutgoingIds.Contains(member.Id) : votes;
             bool isTooSmall = context.SmallMembers.Any(small => small.Id == member.Id);
-            members.Add(ViewOf(member, progress) with { IsIncoming = votes && !voted, IsOutgoing = voted && !votes, IsTooSmall = isTooSmall });
+            members.Add(
+                ViewOf(member, progress) with
+                {
+                    IsIncoming = votes && !voted,
+                    IsOutgoing = voted && !votes,
+                    IsTooSmall = isTooSmall,
+                }
+            );
         }
 
         return new ClusterView(context.IsLeader, core.Leader, core.Term, core.CommitIndex, members);
@@ -65,7 +86,17 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
         bool isVoter = context.Core.Configuration.IsVoter(member.Id);
         if (member.Id == context.Self)
         {
-            return new ClusterMemberView(member, isVoter, false, context.Core.DurableIndex, context.Core.AppliedIndex, 0) { Capacity = context.Core.Capacity };
+            return new ClusterMemberView(
+                member,
+                isVoter,
+                false,
+                context.Core.DurableIndex,
+                context.Core.AppliedIndex,
+                0
+            )
+            {
+                Capacity = context.Core.Capacity,
+            };
         }
 
         foreach (MemberProgress known in progress)
@@ -73,9 +104,18 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
             if (known.Id == member.Id)
             {
                 long appliedIndex = known.LastContactMs < 0 ? -1 : known.AppliedIndex;
-                return new ClusterMemberView(member, isVoter, known.IsCaughtUp, known.MatchIndex, appliedIndex, known.LastContactMs)
+                return new ClusterMemberView(
+                    member,
+                    isVoter,
+                    known.IsCaughtUp,
+                    known.MatchIndex,
+                    appliedIndex,
+                    known.LastContactMs
+                )
                 {
-                    Snapshot = context.SnapshotTransfers.TryGetValue(member.Id, out SnapshotTransfer transfer) ? transfer : null,
+                    Snapshot = context.SnapshotTransfers.TryGetValue(member.Id, out SnapshotTransfer transfer)
+                        ? transfer
+                        : null,
                     Capacity = known.Capacity,
                     IsStalled = known.IsStalled,
                     SpareWait = known.SpareWait,

@@ -23,7 +23,9 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
-    /// <summary>False if the responder is not the leader. Only a leader's response includes the commit index and the members.</summary>
+    /// <summary>
+    /// False if the responder is not the leader. Only a leader's response includes the commit index and the members.
+    /// </summary>
     [ProtoMember(2)]
     public bool IsLeader { get; init; }
 
@@ -43,7 +45,9 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(6)]
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if the sender reports none.</summary>
+    /// <summary>
+    /// The largest state for which the sender's disk has ample space, in bytes; 0 if the sender reports none.
+    /// </summary>
     [ProtoMember(7)]
     public long DiskQuotaBytes { get; init; }
 

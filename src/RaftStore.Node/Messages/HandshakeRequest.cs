@@ -4,13 +4,17 @@ using ProtoBuf;
 namespace RaftStore.Node.Messages;
 
 /// <summary>The first message on a connection, from the node that opened it.</summary>
-/// <remarks>Every release must be able to read this request and its response, because they negotiate the protocol version. Never remove a field or reuse its
-/// number.</remarks>
+/// <remarks>
+/// Every release must be able to read this request and its response, because they negotiate the protocol version. Never
+/// remove a field or reuse its number.
+/// </remarks>
 [ProtoContract]
 public sealed record HandshakeRequest
 {
-    /// <summary>The oldest version of the peer protocol that the sender supports. The connection uses the highest protocol version that both nodes
-    /// support.</summary>
+    /// <summary>
+    /// The oldest version of the peer protocol that the sender supports. The connection uses the highest protocol
+    /// version that both nodes support.
+    /// </summary>
     [ProtoMember(1)]
     public uint MinVersion { get; init; }
 
@@ -46,7 +50,9 @@ public sealed record HandshakeRequest
     [ProtoMember(9), DefaultValue("")]
     public string ClientAddress { get; init; } = "";
 
-    /// <summary>The sender's peer address, host:port. The address is included because the acceptor may not know the sender yet.</summary>
+    /// <summary>
+    /// The sender's peer address, host:port. The address is included because the acceptor may not know the sender yet.
+    /// </summary>
     [ProtoMember(10), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 
@@ -54,11 +60,16 @@ public sealed record HandshakeRequest
     [ProtoMember(20)]
     public bool IsReadReplica { get; init; }
 
-    /// <summary>The sender's <see cref="HandshakeResponse.Incarnation"/>; 0 if the sender is not a member yet.</summary>
+    /// <summary>
+    /// The sender's <see cref="HandshakeResponse.Incarnation"/>; 0 if the sender is not a member yet.
+    /// </summary>
     [ProtoMember(21, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 
-    /// <summary>True in a probe from a member that is exiting, because its directory is refused as an older copy. The acceptor only reports this.</summary>
+    /// <summary>
+    /// True in a probe from a member that is exiting, because its directory is refused as an older copy. The acceptor
+    /// only reports this.
+    /// </summary>
     [ProtoMember(22)]
     public bool HasOlderCopy { get; init; }
 }
@@ -78,7 +89,9 @@ public enum HandshakeChannel
     /// <summary>The connection carries <see cref="PeerChannel.Snapshot"/>.</summary>
     Snapshot = 3,
 
-    /// <summary>The bootstrap protocol. A bootstrap connection carries <see cref="BootstrapMessage"/>s instead of frames.</summary>
+    /// <summary>
+    /// The bootstrap protocol. A bootstrap connection carries <see cref="BootstrapMessage"/>s instead of frames.
+    /// </summary>
     Bootstrap = 4,
 
     /// <summary>A probe. The acceptor describes itself in the response and closes the connection.</summary>

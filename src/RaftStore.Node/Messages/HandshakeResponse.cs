@@ -39,7 +39,10 @@ public sealed record HandshakeResponse
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
-    /// <summary>A random number that changes each time the acceptor starts. Two processes with the same node name can be told apart by this number.</summary>
+    /// <summary>
+    /// A random number that changes each time the acceptor starts. Two processes with the same node name can be told
+    /// apart by this number.
+    /// </summary>
     [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 
@@ -55,16 +58,22 @@ public sealed record HandshakeResponse
     [ProtoMember(12)]
     public uint Expect { get; init; }
 
-    /// <summary>The initial members that the acceptor has chosen, sorted by name; empty if the acceptor knows too few nodes.</summary>
+    /// <summary>
+    /// The initial members that the acceptor has chosen, sorted by name; empty if the acceptor knows too few nodes.
+    /// </summary>
     [ProtoMember(13)]
     public ImmutableArray<InitialClusterMember> InitialMembers { get; init; } = [];
 
-    /// <summary>True if the responding node has finished choosing its <see cref="InitialMembers"/>. The node changes a finished member list only if other nodes
-    /// disagree with it.</summary>
+    /// <summary>
+    /// True if the responding node has finished choosing its <see cref="InitialMembers"/>. The node changes a finished
+    /// member list only if other nodes disagree with it.
+    /// </summary>
     [ProtoMember(14)]
     public bool Firm { get; init; }
 
-    /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the sender is on that list.</summary>
+    /// <summary>
+    /// The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the sender is on that list.
+    /// </summary>
     [ProtoMember(15, OverwriteList = true)]
     public byte[]? Members { get; init; }
 
@@ -76,8 +85,10 @@ public sealed record HandshakeResponse
     [ProtoMember(17)]
     public bool ExpectsSender { get; init; }
 
-    /// <summary>The version of the acceptor's program, such as <c>1.2.0</c>. The program version and the rules version are set in every response except a
-    /// refusal.</summary>
+    /// <summary>
+    /// The version of the acceptor's program, such as <c>1.2.0</c>. The program version and the rules version are set
+    /// in every response except a refusal.
+    /// </summary>
     [ProtoMember(18), DefaultValue("")]
     public string ProgramVersion { get; init; } = "";
 
@@ -98,9 +109,17 @@ public sealed record InitialClusterMember
     [ProtoMember(2), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 
-    /// <summary>Converts a list of initial members to its wire format. Returns an empty list if the argument is null.</summary>
+    /// <summary>
+    /// Converts a list of initial members to its wire format. Returns an empty list if the argument is null.
+    /// </summary>
     internal static ImmutableArray<InitialClusterMember> Of(Configuration? initialMembers) =>
-        [.. (initialMembers?.Voters ?? []).Select(member => new InitialClusterMember { Name = member.Name, PeerAddress = member.PeerAddress })];
+        [
+            .. (initialMembers?.Voters ?? []).Select(member => new InitialClusterMember
+            {
+                Name = member.Name,
+                PeerAddress = member.PeerAddress,
+            }),
+        ];
 }
 
 /// <summary>Why a connection is refused.</summary>
@@ -133,11 +152,15 @@ public enum HandshakeRefusal
     /// <summary>The sender was removed from the cluster, by a committed entry.</summary>
     Removed = 8,
 
-    /// <summary>Another process runs as the sender's member, so the sender's directory is a copy. The sender must stop for good.</summary>
+    /// <summary>
+    /// Another process runs as the sender's member, so the sender's directory is a copy. The sender must stop for good.
+    /// </summary>
     Duplicate = 9,
 }
 
-/// <summary>How far a node has progressed in forming or joining a cluster, as reported in response to a probe.</summary>
+/// <summary>
+/// How far a node has progressed in forming or joining a cluster, as reported in response to a probe.
+/// </summary>
 public enum NodeStage
 {
     /// <summary>The node did not report its stage, or reported a stage that this version does not know.</summary>
@@ -146,10 +169,15 @@ public enum NodeStage
     /// <summary>The data directory is empty, and the node is waiting to join a cluster.</summary>
     Joining = 1,
 
-    /// <summary>The data directory is empty, and the node is using DNS to find other initial members or a cluster to join.</summary>
+    /// <summary>
+    /// The data directory is empty, and the node is using DNS to find other initial members or a cluster to join.
+    /// </summary>
     Discovering = 2,
 
-    /// <summary>The node is bootstrapping a cluster with a fixed list of initial members, and may already have written that list to disk.</summary>
+    /// <summary>
+    /// The node is bootstrapping a cluster with a fixed list of initial members, and may already have written that list
+    /// to disk.
+    /// </summary>
     Forming = 3,
 
     /// <summary>The node belongs to a formed cluster.</summary>

@@ -22,7 +22,10 @@ public sealed record SnapshotRecord
     [ProtoMember(4)]
     public long LengthBytes { get; init; }
 
-    /// <summary>The configuration in the format of <see cref="Raft.Membership.ConfigurationCodec"/>, which the log and snapshot files also use.</summary>
+    /// <summary>
+    /// The configuration in the format of <see cref="Raft.Membership.ConfigurationCodec"/>, which the log and snapshot
+    /// files also use.
+    /// </summary>
     [ProtoMember(5, OverwriteList = true)]
     public ReadOnlyMemory<byte> Configuration { get; init; }
 }

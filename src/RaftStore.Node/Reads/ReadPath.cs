@@ -4,12 +4,17 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Serves linearizable reads with ReadIndex (thesis §6.4). One ReadIndex is pending at a time. Reads that arrive meanwhile share the next ReadIndex,
-/// because a read must not use a ReadIndex requested before its arrival. Event loop only.</summary>
+/// <summary>
+/// Serves linearizable reads with ReadIndex (thesis §6.4). One ReadIndex is pending at a time. Reads that arrive
+/// meanwhile share the next ReadIndex, because a read must not use a ReadIndex requested before its arrival. Event loop
+/// only.
+/// </summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
-    /// <summary>The maximum number of confirmed read groups that may wait for their index to be applied. When the limit is reached, new reads join the last
-    /// group of reads, which then waits for the higher of the two read indexes.</summary>
+    /// <summary>
+    /// The maximum number of confirmed read groups that may wait for their index to be applied. When the limit is
+    /// reached, new reads join the last group of reads, which then waits for the higher of the two read indexes.
+    /// </summary>
     public const int MaxConfirmedGroups = 64;
 
     private readonly List<ConfirmedReadBatch> _confirmed = [];
@@ -20,7 +25,9 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private ReadId? _pendingId;
     private (NodeId Leader, long Term) _asked;
 
-    /// <summary>True while a ReadIndex is pending. Reads that arrive while one ReadIndex is pending wait for the next.</summary>
+    /// <summary>
+    /// True while a ReadIndex is pending. Reads that arrive while one ReadIndex is pending wait for the next.
+    /// </summary>
     public bool IsReadIndexPending => _pendingId is not null;
 
     /// <summary>Groups of reads that wait until their index is applied.</summary>
@@ -41,7 +48,8 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
     }
 
-    public override long DueMs => IsReadIndexPending || _waiting.Count > 0 || context.Inputs.IsClosed ? NextTick : Never;
+    public override long DueMs =>
+        IsReadIndexPending || _waiting.Count > 0 || context.Inputs.IsClosed ? NextTick : Never;
 
     public override void Register(InputRouter inputs) => inputs.Add<ReadWaiter>(Handle);
 
@@ -107,7 +115,12 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
 
         RaftNode core = context.Core;
-        if (_pendingId is not null || _waiting.Count == 0 || core.Leader.IsNone || _retryDelay.IsOn(core, context.NowMs))
+        if (
+            _pendingId is not null
+            || _waiting.Count == 0
+            || core.Leader.IsNone
+            || _retryDelay.IsOn(core, context.NowMs)
+        )
         {
             return;
         }
@@ -120,7 +133,9 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         core.ReadIndex(id);
     }
 
-    /// <summary>Handles a confirmed ReadIndex. The waiting reads complete once the confirmed index is applied.</summary>
+    /// <summary>
+    /// Handles a confirmed ReadIndex. The waiting reads complete once the confirmed index is applied.
+    /// </summary>
     public void IndexConfirmed(ConfirmedRead read)
     {
         if (_pendingId != read.Id)
@@ -149,7 +164,10 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         MoveAll(_pending, last.Reads);
     }
 
-    /// <summary>Handles a failed ReadIndex. The reads that waited for the failed ReadIndex join the next ReadIndex, which gets a new id.</summary>
+    /// <summary>
+    /// Handles a failed ReadIndex. The reads that waited for the failed ReadIndex join the next ReadIndex, which gets a
+    /// new id.
+    /// </summary>
     public void IndexFailed(FailedRead read)
     {
         if (_pendingId != read.Id)

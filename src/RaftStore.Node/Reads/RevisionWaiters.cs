@@ -3,12 +3,17 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Reads that wait until this node has applied a revision, sorted by revision. Checking the lowest awaited revision is enough to tell whether any read
-/// can complete. Event loop only.</summary>
+/// <summary>
+/// Reads that wait until this node has applied a revision, sorted by revision. Checking the lowest awaited revision is
+/// enough to tell whether any read can complete. Event loop only.
+/// </summary>
 internal sealed class RevisionWaiters(LoopContext context)
 {
-    private readonly SortedSet<ReadWaiter> _waiting = new(Comparer<ReadWaiter>.Create(
-        static (left, right) => (left.Revision, left.RevisionOrder).CompareTo((right.Revision, right.RevisionOrder))));
+    private readonly SortedSet<ReadWaiter> _waiting = new(
+        Comparer<ReadWaiter>.Create(
+            static (left, right) => (left.Revision, left.RevisionOrder).CompareTo((right.Revision, right.RevisionOrder))
+        )
+    );
 
     // The lowest revision that a read is waiting for.
     private long _minRevision = long.MaxValue;
@@ -77,7 +82,8 @@ internal sealed class RevisionWaiters(LoopContext context)
 
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
-        // Even if the awaited revision is applied, refuse the read while the state is corrupt or a snapshot is being loaded.
+        // Even if the awaited revision is applied, refuse the read while the state is corrupt or a snapshot is being
+        // loaded.
         if (reason == RefusalReason.None)
         {
             reason = context.StateRefusal;

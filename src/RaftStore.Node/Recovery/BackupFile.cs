@@ -9,7 +9,10 @@ namespace RaftStore.Node.Recovery;
 /// <param name="Facts">The revision, key count and state hash of the store in the backup.</param>
 public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, KvSnapshotInfo Facts)
 {
-    /// <summary>Reads the whole file and verifies every checksum and the state hash, with only one key version in memory at a time.</summary>
+    /// <summary>
+    /// Reads the whole file and verifies every checksum and the state hash, with only one key version in memory at a
+    /// time.
+    /// </summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message has the offset.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static BackupFile Check(IFileSystem files, string path)
@@ -23,10 +26,16 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     public static BackupFile Check(SnapshotFileReader reader, string path, Action<int>? progress)
     {
         KvSnapshotInfo facts = Read(reader, path, progress, checksOnly: true, loader => loader.Check());
-        if (facts.AppliedIndex != reader.Metadata.LastIncluded.Index || facts.ClusterTimeMs != reader.Metadata.ClusterTimeMs)
+        if (
+            facts.AppliedIndex != reader.Metadata.LastIncluded.Index
+            || facts.ClusterTimeMs != reader.Metadata.ClusterTimeMs
+        )
         {
-            throw new DataDirectoryException(path, -1,
-                $"the snapshot says that it ends at entry {reader.Metadata.LastIncluded}, but holds the state at entry {facts.AppliedIndex}");
+            throw new DataDirectoryException(
+                path,
+                -1,
+                $"the snapshot says that it ends at entry {reader.Metadata.LastIncluded}, but holds the state at entry {facts.AppliedIndex}"
+            );
         }
 
         return new BackupFile(reader.Cluster, reader.Metadata, facts);
@@ -46,7 +55,13 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     public static KvStore Load(SnapshotFileReader reader, string path, Action<int>? progress) =>
         Read(reader, path, progress, checksOnly: false, KvStore.FromSnapshot);
 
-    private static T Read<T>(SnapshotFileReader reader, string path, Action<int>? progress, bool checksOnly, Func<KvSnapshotLoader, T> complete)
+    private static T Read<T>(
+        SnapshotFileReader reader,
+        string path,
+        Action<int>? progress,
+        bool checksOnly,
+        Func<KvSnapshotLoader, T> complete
+    )
     {
         KvSnapshotLoader loader = new(checksOnly) { OldestRules = RulesVersion.OldestRestorable };
         try

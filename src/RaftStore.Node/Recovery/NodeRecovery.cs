@@ -9,32 +9,51 @@ namespace RaftStore.Node.Recovery;
 /// <param name="Found">What the log contained.</param>
 public sealed record RecoveredNode(NodeInitialState Start, WriteAheadLog Log, RecoveredLog Found);
 
-/// <summary>Reads a data directory when a node starts: loads the newest snapshot, then replays the committed entries that follow it. Production and simulation
-/// use the same code.</summary>
+/// <summary>
+/// Reads a data directory when a node starts: loads the newest snapshot, then replays the committed entries that follow
+/// it. Production and simulation use the same code.
+/// </summary>
 public static class NodeRecovery
 {
     /// <summary>Recovers a node of a formed cluster.</summary>
-    /// <param name="directory">The open directory. It holds the node's files open, so dispose of it only after the log.</param>
+    /// <param name="directory">
+    /// The open directory. It holds the node's files open, so dispose of it only after the log.
+    /// </param>
     /// <param name="nowMs">Monotonic milliseconds, on the same clock as <see cref="Runtime.Replica.RunOnce"/>.</param>
     /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the event loop.</param>
     /// <param name="report">Called periodically with the progress; may be null.</param>
     /// <param name="logCacheBytes">How much of the applied log to keep in memory for followers.</param>
-    /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replayed state differs from the recorded checkpoint. The
-    /// exception's message names the file.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// Something in the directory is damaged, or the replayed state differs from the recorded checkpoint. The
+    /// exception's message names the file.
+    /// </exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static RecoveredNode Recover(
-        IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,
-            Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.DefaultCatchUpBytes)
+        IFileSystem files,
+        DataDirectory directory,
+        NodeIdentity identity,
+        WalOptions wal,
+        long nowMs,
+        Func<long> microseconds,
+        Action<RecoveryProgress>? report = null,
+        long logCacheBytes = RaftOptions.DefaultCatchUpBytes
+    )
     {
         GuardedFileSystem guarded = directory.Guard();
-        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(guarded, directory.SnapshotPath, identity.Cluster, directory.Keys);
+        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(
+            guarded,
+            directory.SnapshotPath,
+            identity.Cluster,
+            directory.Keys
+        );
         StateReplay replay = new(snapshots, identity.InitialMembers, logCacheBytes, report)
         {
             Checkpoint = ReadCheckpoint(files, directory, identity),
             Keys = directory.Keys,
         };
 
-        // Nothing is written before the data is known to be supported and right, so an older build can still use a refused directory.
+        // Nothing is written before the data is known to be supported and right, so an older build can still use a
+        // refused directory.
         ReplaySink sink = replay.Intake with
         {
             BeforeOpening = tail =>
@@ -46,7 +65,15 @@ public static class NodeRecovery
             },
         };
         WalOptions options = wal with { Keys = directory.Keys };
-        WriteAheadLog log = WriteAheadLog.Open(guarded, directory.WalPath, identity.Cluster, options, replay.Snapshot, out RecoveredLog found, sink);
+        WriteAheadLog log = WriteAheadLog.Open(
+            guarded,
+            directory.WalPath,
+            identity.Cluster,
+            options,
+            replay.Snapshot,
+            out RecoveredLog found,
+            sink
+        );
         found = replay.Unapplied(found);
 
         // An older snapshot may remain if the previous run stopped during a transfer to a follower.
@@ -64,20 +91,34 @@ public static class NodeRecovery
         };
         bool hasOldSnapshot = snapshots.Latest is { } latest && latest.Key != directory.Keys.Current;
         NodeInitialState start = new(
-            initial, replay.Store, new LogWriter(log, microseconds) { Files = guarded }, snapshots, directory.Quarantine, identity.InitialMembers, microseconds)
+            initial,
+            replay.Store,
+            new LogWriter(log, microseconds) { Files = guarded },
+            snapshots,
+            directory.Quarantine,
+            identity.InitialMembers,
+            microseconds
+        )
         {
             LastIndexOfOldKeys = log.LastIndexOfOldKeys ?? (hasOldSnapshot ? replay.Snapshot.Index : null),
         };
         return new RecoveredNode(start, log, found);
     }
 
-    /// <summary>The checkpoint that a replay must match. A quarantined node has no checkpoint, because its recorded hash is known to be wrong.</summary>
-    internal static Checkpoint ReadCheckpoint(IFileSystem files, DataDirectory directory, NodeIdentity identity)
-        => directory.Quarantine.Read() is null ? CheckpointFile.Read(files, directory.WalPath, identity.Cluster) : default;
+    /// <summary>
+    /// The checkpoint that a replay must match. A quarantined node has no checkpoint, because its recorded hash is
+    /// known to be wrong.
+    /// </summary>
+    internal static Checkpoint ReadCheckpoint(IFileSystem files, DataDirectory directory, NodeIdentity identity) =>
+        directory.Quarantine.Read() is null ? CheckpointFile.Read(files, directory.WalPath, identity.Cluster) : default;
 
     /// <summary>Loads a new state machine from a snapshot file.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>
-    public static KvStore LoadSnapshot(SnapshotStore snapshots, SnapshotFile file, Action<RecoveryProgress>? report = null)
+    public static KvStore LoadSnapshot(
+        SnapshotStore snapshots,
+        SnapshotFile file,
+        Action<RecoveryProgress>? report = null
+    )
     {
         KvSnapshotLoader loader = new();
         long loadedBytes = 0;
@@ -103,9 +144,12 @@ public static class NodeRecovery
     {
         if (replay.Mismatch is { } mismatch)
         {
-            throw new DataDirectoryException(CheckpointFile.PathIn(directory.WalPath), -1,
+            throw new DataDirectoryException(
+                CheckpointFile.PathIn(directory.WalPath),
+                -1,
                 $"{mismatch}. Acknowledged writes could be lost, so the node does not start. After an upgrade, start the previous version again and "
-                    + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/troubleshooting.md");
+                    + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/troubleshooting.md"
+            );
         }
     }
 }

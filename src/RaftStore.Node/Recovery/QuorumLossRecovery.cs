@@ -2,8 +2,10 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>The state of one surviving node after its cluster has permanently lost quorum. The data directory is read without starting a node or changing any
-/// file.</summary>
+/// <summary>
+/// The state of one surviving node after its cluster has permanently lost quorum. The data directory is read without
+/// starting a node or changing any file.
+/// </summary>
 public sealed record QuorumLossRecovery
 {
     /// <summary>The maximum number of entries in <see cref="Skipped"/>.</summary>
@@ -21,10 +23,15 @@ public sealed record QuorumLossRecovery
     /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
     public required EntryId Snapshot { get; init; }
 
-    /// <summary>The last durable entry in this node's log, or the last before damage. The lost nodes may have had later entries.</summary>
+    /// <summary>
+    /// The last durable entry in this node's log, or the last before damage. The lost nodes may have had later entries.
+    /// </summary>
     public required EntryId Last { get; init; }
 
-    /// <summary>The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be committed too.</summary>
+    /// <summary>
+    /// The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be
+    /// committed too.
+    /// </summary>
     public required long CommitIndex { get; init; }
 
     /// <summary>The last entry that this node certainly applied before it stopped; 0 if unknown.</summary>
@@ -33,7 +40,10 @@ public sealed record QuorumLossRecovery
     /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
     public required long CommittedRevision { get; init; }
 
-    /// <summary>The size in bytes of a log record that a crash left incomplete. This node never acknowledged the incomplete record.</summary>
+    /// <summary>
+    /// The size in bytes of a log record that a crash left incomplete. This node never acknowledged the incomplete
+    /// record.
+    /// </summary>
     public required long TornBytes { get; init; }
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
@@ -51,23 +61,35 @@ public sealed record QuorumLossRecovery
     /// <summary>The total number of client requests among the skipped entries.</summary>
     public required long SkippedRequests { get; init; }
 
-    /// <summary>The state after applying every entry that was not skipped. Entries beyond the commit index are included, because they may have been
-    /// acknowledged.</summary>
+    /// <summary>
+    /// The state after applying every entry that was not skipped. Entries beyond the commit index are included, because
+    /// they may have been acknowledged.
+    /// </summary>
     public required KvStore Store { get; init; }
 
-    /// <summary>Why a node would refuse this directory; null if it is intact. The other properties then describe the last good state.</summary>
+    /// <summary>
+    /// Why a node would refuse this directory; null if it is intact. The other properties then describe the last good
+    /// state.
+    /// </summary>
     public DirectoryDamage? Damage { get; init; }
 
     /// <summary>Reads the data directory of a node whose cluster has finished bootstrapping.</summary>
-    /// <param name="beforeIndex">The first entry to skip; all later ones are skipped too. Entries in the snapshot cannot be skipped.</param>
-    /// <exception cref="DataDirectoryException">No state precedes the damage in the directory, this version cannot read it, or its cluster was never
-    /// formed.</exception>
+    /// <param name="beforeIndex">
+    /// The first entry to skip; all later ones are skipped too. Entries in the snapshot cannot be skipped.
+    /// </param>
+    /// <exception cref="DataDirectoryException">
+    /// No state precedes the damage in the directory, this version cannot read it, or its cluster was never formed.
+    /// </exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static QuorumLossRecovery Read(IFileSystem files, DataDirectory directory, long beforeIndex = long.MaxValue)
     {
         if (directory.Identity is not { State: BootstrapPhase.Formed } identity)
         {
-            throw new DataDirectoryException(directory.Path, -1, "this directory never belonged to a formed cluster, so there is nothing to recover");
+            throw new DataDirectoryException(
+                directory.Path,
+                -1,
+                "this directory never belonged to a formed cluster, so there is nothing to recover"
+            );
         }
 
         DataDirectoryException damage;
@@ -83,10 +105,15 @@ public sealed record QuorumLossRecovery
         return new Reader(files, directory, identity, beforeIndex).ReadDamaged(damage);
     }
 
-    /// <summary>Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old data or the new cluster.</summary>
+    /// <summary>
+    /// Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old
+    /// data or the new cluster.
+    /// </summary>
     /// <param name="directory">The directory, still locked.</param>
-    /// <exception cref="StorageIoException">The disk is full or failed. After a disk failure, either the old data is intact, or the node's next start completes
-    /// the switch to the new cluster.</exception>
+    /// <exception cref="StorageIoException">
+    /// The disk is full or failed. After a disk failure, either the old data is intact, or the node's next start
+    /// completes the switch to the new cluster.
+    /// </exception>
     public void Replace(IFileSystem files, DataDirectory directory, RestoredCluster plan)
     {
         directory.DiscardReplacement();
@@ -102,9 +129,18 @@ public sealed record QuorumLossRecovery
 
         public QuorumLossRecovery ReadIntact()
         {
-            StateReplay replay = Load(SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, directory.Keys));
+            StateReplay replay = Load(
+                SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, directory.Keys)
+            );
             WalOptions options = new() { Keys = directory.Keys };
-            RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, options, replay.Snapshot, replay.Intake);
+            RecoveredLog log = WriteAheadLog.Read(
+                files,
+                directory.WalPath,
+                identity.Cluster,
+                options,
+                replay.Snapshot,
+                replay.Intake
+            );
             return Finish(replay, log);
         }
 
@@ -112,41 +148,68 @@ public sealed record QuorumLossRecovery
         {
             StateReplay replay = LoadNewestIntact();
             List<DiscardedLogEntry> lost = [];
-            SalvagedLog salvaged = LogSalvage.Read(files, directory.WalPath, identity.Cluster, replay.Snapshot, replay.Apply, batch =>
-            {
-                foreach (Entry entry in batch)
+            SalvagedLog salvaged = LogSalvage.Read(
+                files,
+                directory.WalPath,
+                identity.Cluster,
+                replay.Snapshot,
+                replay.Apply,
+                batch =>
                 {
-                    List(lost, entry);
-                }
-            }, directory.Keys);
+                    foreach (Entry entry in batch)
+                    {
+                        List(lost, entry);
+                    }
+                },
+                directory.Keys
+            );
             QuorumLossRecovery state = Finish(replay, salvaged.Log);
             if (state.Store.Current.Rules == RulesVersion.None)
             {
-                throw new DataDirectoryException(damage.Path, damage.OffsetBytes, damage.Finding,
-                    "No intact state precedes this damage. Recover another member's directory, or restore a backup");
+                throw new DataDirectoryException(
+                    damage.Path,
+                    damage.OffsetBytes,
+                    damage.Finding,
+                    "No intact state precedes this damage. Recover another member's directory, or restore a backup"
+                );
             }
 
-            return state with { Damage = new DirectoryDamage(damage.Diagnosis, salvaged.LastLostIndex, salvaged.IsEndKnown, lost) };
+            return state with
+            {
+                Damage = new DirectoryDamage(damage.Diagnosis, salvaged.LastLostIndex, salvaged.IsEndKnown, lost),
+            };
         }
 
         private static void List(List<DiscardedLogEntry> list, Entry entry)
         {
             if (list.Count < MaxListed)
             {
-                list.Add(new DiscardedLogEntry(entry.Id, entry.Kind == EntryKind.Command ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()));
+                list.Add(
+                    new DiscardedLogEntry(
+                        entry.Id,
+                        entry.Kind == EntryKind.Command ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()
+                    )
+                );
             }
         }
 
-        private StateReplay Load(SnapshotStore snapshots) => new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
-        {
-            Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
-            Keys = directory.Keys,
-            Stop = (beforeIndex, Skip),
-        };
+        private StateReplay Load(SnapshotStore snapshots) =>
+            new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
+            {
+                Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
+                Keys = directory.Keys,
+                Stop = (beforeIndex, Skip),
+            };
 
         private StateReplay LoadNewestIntact()
         {
-            SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, directory.Keys, skipsDamaged: true);
+            SnapshotStore snapshots = SnapshotStore.OpenReadOnly(
+                files,
+                directory.SnapshotPath,
+                identity.Cluster,
+                directory.Keys,
+                skipsDamaged: true
+            );
             while (true)
             {
                 try
@@ -191,7 +254,8 @@ public sealed record QuorumLossRecovery
 
         private void Skip(Entry entry)
         {
-            _skippedRequests += entry.Kind == EntryKind.Command && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
+            _skippedRequests +=
+                entry.Kind == EntryKind.Command && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
             List(_skipped, entry);
         }
     }
@@ -199,10 +263,19 @@ public sealed record QuorumLossRecovery
 
 /// <summary>The damage in a data directory, and its cost.</summary>
 /// <param name="Diagnosis">The file, the offset and the finding of the first damage.</param>
-/// <param name="LastLostIndex">The entries after <see cref="QuorumLossRecovery.Last"/> are lost, at least up to this index; null if none is.</param>
+/// <param name="LastLostIndex">
+/// The entries after <see cref="QuorumLossRecovery.Last"/> are lost, at least up to this index; null if none is.
+/// </param>
 /// <param name="IsEndKnown">False if the directory no longer tells how long its log was.</param>
-/// <param name="Readable">The lost entries that can still be read; at most <see cref="QuorumLossRecovery.MaxListed"/>.</param>
-public sealed record DirectoryDamage(string Diagnosis, long? LastLostIndex, bool IsEndKnown, IReadOnlyList<DiscardedLogEntry> Readable)
+/// <param name="Readable">
+/// The lost entries that can still be read; at most <see cref="QuorumLossRecovery.MaxListed"/>.
+/// </param>
+public sealed record DirectoryDamage(
+    string Diagnosis,
+    long? LastLostIndex,
+    bool IsEndKnown,
+    IReadOnlyList<DiscardedLogEntry> Readable
+)
 {
     /// <summary>False if the recovered state certainly has every entry that the node had.</summary>
     public bool MayLoseEntries => LastLostIndex is not null || !IsEndKnown;

@@ -3,8 +3,11 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>Replays the log on top of a snapshot while the log is being read. Applied batches are discarded, so startup takes no more memory than the running
-/// node did. Only the most recent batches are kept, because followers may still need them. Not thread-safe.</summary>
+/// <summary>
+/// Replays the log on top of a snapshot while the log is being read. Applied batches are discarded, so startup takes no
+/// more memory than the running node did. Only the most recent batches are kept, because followers may still need them.
+/// Not thread-safe.
+/// </summary>
 internal sealed class StateReplay
 {
     private readonly Queue<EntryBatch> _kept = new();
@@ -16,7 +19,12 @@ internal sealed class StateReplay
     /// <param name="maxKeptBytes">Maximum bytes of applied batches to keep.</param>
     /// <param name="report">Called periodically with the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">The snapshot is damaged.</exception>
-    public StateReplay(SnapshotStore snapshots, Configuration initialMembers, long maxKeptBytes, Action<RecoveryProgress>? report = null)
+    public StateReplay(
+        SnapshotStore snapshots,
+        Configuration initialMembers,
+        long maxKeptBytes,
+        Action<RecoveryProgress>? report = null
+    )
     {
         _maxKeptBytes = maxKeptBytes;
         Store = snapshots.Latest is { } file ? NodeRecovery.LoadSnapshot(snapshots, file, report) : KvStore.ForNewLog();
@@ -24,7 +32,9 @@ internal sealed class StateReplay
         Snapshot = Base = Applied = snapshot?.LastIncluded ?? EntryId.Zero;
         BaseClusterTimeMs = snapshot?.ClusterTimeMs ?? 0;
         BaseConfiguration = snapshot?.Configuration ?? initialMembers;
-        Intake = new ReplaySink(Apply, (number, count) => report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count)));
+        Intake = new ReplaySink(Apply, (number, count) =>
+            report?.Invoke(new RecoveryProgress(RecoveryStage.Log, number - 1, count))
+        );
     }
 
     public KvStore Store { get; }
@@ -59,13 +69,17 @@ internal sealed class StateReplay
     /// <summary>The index of the first entry to skip, and the callback that receives each skipped entry.</summary>
     public (long Index, Action<Entry> OnSkipped) Stop { get; init; } = (long.MaxValue, static _ => { });
 
-    /// <summary>Describes how the replayed state differs from the <see cref="Checkpoint"/>. The value is null if the state matches, or if the replay has not
-    /// reached the checkpoint.</summary>
+    /// <summary>
+    /// Describes how the replayed state differs from the <see cref="Checkpoint"/>. The value is null if the state
+    /// matches, or if the replay has not reached the checkpoint.
+    /// </summary>
     public string? Mismatch { get; private set; }
 
-    /// <summary>Applies the remaining log entries up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's entry, so that entry and all
-    /// earlier ones are committed. The commit index stored in the log may lag behind the checkpoint, because a new commit index is stored only with the next
-    /// log write.</summary>
+    /// <summary>
+    /// Applies the remaining log entries up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's
+    /// entry, so that entry and all earlier ones are committed. The commit index stored in the log may lag behind the
+    /// checkpoint, because a new commit index is stored only with the next log write.
+    /// </summary>
     /// <param name="tail">The batches that are not applied yet.</param>
     public void ApplyUpToCheckpoint(List<EntryBatch> tail)
     {
@@ -74,19 +88,25 @@ internal sealed class StateReplay
     }
 
     /// <summary>Returns the part of a log that is not applied yet.</summary>
-    public RecoveredLog Unapplied(RecoveredLog log) => log with
-    {
-        Base = Applied,
-        Batches = [.. log.Batches.Where(batch => batch.FirstIndex > Applied.Index)],
-        CommitIndex = Math.Max(log.CommitIndex, Applied.Index),
-    };
+    public RecoveredLog Unapplied(RecoveredLog log) =>
+        log with
+        {
+            Base = Applied,
+            Batches = [.. log.Batches.Where(batch => batch.FirstIndex > Applied.Index)],
+            CommitIndex = Math.Max(log.CommitIndex, Applied.Index),
+        };
 
-    /// <summary>If no command has been applied yet, checks that this build supports the rules that the log begins with.</summary>
+    /// <summary>
+    /// If no command has been applied yet, checks that this build supports the rules that the log begins with.
+    /// </summary>
     /// <param name="tail">The batches that are not applied yet.</param>
     /// <exception cref="ApplyException">The log's rules are too old or too new.</exception>
     public void CheckFirstCommand(IReadOnlyList<EntryBatch> tail)
     {
-        if (Store.Current.Rules != RulesVersion.None || tail.FirstOrDefault(batch => batch.Kind == EntryKind.Command) is not { } commands)
+        if (
+            Store.Current.Rules != RulesVersion.None
+            || tail.FirstOrDefault(batch => batch.Kind == EntryKind.Command) is not { } commands
+        )
         {
             return;
         }
@@ -117,7 +137,11 @@ internal sealed class StateReplay
 
             try
             {
-                Store.Apply(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
+                Store.Apply(
+                    entry.Id.Index,
+                    batch.ClusterTimeMs,
+                    entry.Kind == EntryKind.Command ? entry.Payload : default
+                );
             }
             catch (Exception cause)
             {
@@ -158,7 +182,10 @@ internal sealed class StateReplay
         foreach (Entry entry in batch)
         {
             Configuration? configuration = ConfigurationCodec.TryDecode(entry.Payload);
-            Invariant.Check(configuration is not null, $"entry {entry.Id} is not a configuration, although its batch was checked");
+            Invariant.Check(
+                configuration is not null,
+                $"entry {entry.Id} is not a configuration, although its batch was checked"
+            );
             BaseConfiguration = configuration;
         }
     }

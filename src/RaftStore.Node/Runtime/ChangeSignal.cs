@@ -2,12 +2,16 @@ using DotNext.Threading;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Wakes the tasks that wait for a change of the node's status or view. They resume on the thread pool or on their own
-/// <see cref="SynchronizationContext"/>, never on the event loop. Thread-safe.</summary>
+/// <summary>
+/// Wakes the tasks that wait for a change of the node's status or view. They resume on the thread pool or on their own
+/// <see cref="SynchronizationContext"/>, never on the event loop. Thread-safe.
+/// </summary>
 internal sealed class ChangeSignal(TimeProvider time)
 {
-    /// <summary>The pause after each check of a background waiter, in milliseconds. A busy node changes thousands of times a second, and each wake-up costs a
-    /// thread switch.</summary>
+    /// <summary>
+    /// The pause after each check of a background waiter, in milliseconds. A busy node changes thousands of times a
+    /// second, and each wake-up costs a thread switch.
+    /// </summary>
     private const int BackgroundPauseMs = 100;
 
     private readonly AsyncStateTracker _tracker = new();
@@ -19,10 +23,18 @@ internal sealed class ChangeSignal(TimeProvider time)
     public void Close() => _tracker.TryComplete();
 
     /// <inheritdoc cref="Replica.WaitUntilAsync"/>
-    public async Task<bool> WaitUntilAsync(Func<bool> condition, int timeoutMs, bool isBackground, CancellationToken cancellationToken)
+    public async Task<bool> WaitUntilAsync(
+        Func<bool> condition,
+        int timeoutMs,
+        bool isBackground,
+        CancellationToken cancellationToken
+    )
     {
         using CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(timeoutMs), time);
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(
+            cancellationToken,
+            timeout.Token
+        );
         try
         {
             while (!_tracker.IsCompleted && !cancellationToken.IsCancellationRequested)

@@ -3,15 +3,26 @@ using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Passes clock ticks and completed log writes to the Raft core. Messages that need disk space also pass through this handler, which checks the free
-/// space first. All other messages reach the core directly from <see cref="InputRouter"/>. Event loop only.</summary>
-internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMessages held, SnapshotScheduler snapshots) : LoopComponent
+/// <summary>
+/// Passes clock ticks and completed log writes to the Raft core. Messages that need disk space also pass through this
+/// handler, which checks the free space first. All other messages reach the core directly from
+/// <see cref="InputRouter"/>. Event loop only.
+/// </summary>
+internal sealed class CoreInputHandler(
+    LoopContext context,
+    LogState log,
+    HeldMessages held,
+    SnapshotScheduler snapshots
+) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;
 
-    /// <summary>True if this follower has too many unapplied entries, and can apply some of them now. A follower whose unapplied entries are all uncommitted
-    /// must keep accepting entries, or it could stall forever.</summary>
-    private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
+    /// <summary>
+    /// True if this follower has too many unapplied entries, and can apply some of them now. A follower whose unapplied
+    /// entries are all uncommitted must keep accepting entries, or it could stall forever.
+    /// </summary>
+    private bool HasTooMuchToApply =>
+        _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override long DueMs => _core.UnappliedBytes > 0 ? NextTick : _core.DueMs;
 
@@ -33,7 +44,8 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     {
         log.RefreshSpace();
 
-        // A quarantined node takes no snapshot. Once one is overdue, its log counts as full until the leader has sent its own.
+        // A quarantined node takes no snapshot. Once one is overdue, its log counts as full until the leader has sent
+        // its own.
         bool needsSnapshot = IsOverdue(2);
         context.NeededSnapshotIndex = needsSnapshot ? snapshots.LatestIndex + 1 : 0;
         _core.Capacity = new Capacity(log.HasSpace && !needsSnapshot, !context.IsLowOnMemory);
@@ -53,13 +65,14 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         int count = HasTooMuchToApply || IsOverdue(3) ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
-            // Drop the new entries, because the log is full or too many entries are waiting to be applied. The remaining disk space is reserved for recording
-            // this node's votes. The leader keeps probing.
+            // Drop the new entries, because the log is full or too many entries are waiting to be applied. The
+            // remaining disk space is reserved for recording this node's votes. The leader keeps probing.
             context.Counters.AppendsDropped++;
             return;
         }
 
-        // It is safe to accept only the batches that fit, as if the AppendEntries had been shorter. The leader will resend the other batches.
+        // It is safe to accept only the batches that fit, as if the AppendEntries had been shorter. The leader will
+        // resend the other batches.
         _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
     }
 
@@ -78,7 +91,8 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     {
         if (change.Channel == PeerChannel.Bulk)
         {
-            // Messages sent while the connection was down are lost, so report the peer as unreachable even when the connection reopens.
+            // Messages sent while the connection was down are lost, so report the peer as unreachable even when the
+            // connection reopens.
             _core.PeerUnreachable(change.Peer);
         }
     }

@@ -4,14 +4,21 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Runs one iteration at a time: handles the inputs, ticks the core, processes its <see cref="Raft.State.Ready"/>, and applies committed entries for a
-/// few milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
+/// <summary>
+/// Runs one iteration at a time: handles the inputs, ticks the core, processes its <see cref="Raft.State.Ready"/>, and
+/// applies committed entries for a few milliseconds. The <see cref="LoopComponents"/> make all decisions. Not
+/// thread-safe, unless marked otherwise.
+/// </summary>
 internal sealed class EventLoop
 {
-    /// <summary>The longest sleep of an idle loop. It bounds the delay of the timers that no component reports.</summary>
+    /// <summary>
+    /// The longest sleep of an idle loop. It bounds the delay of the timers that no component reports.
+    /// </summary>
     public const int MaxSleepMs = 250;
 
-    /// <summary>The tick interval. Ticks need not be more frequent, because the core's shortest timer is the heartbeat interval.</summary>
+    /// <summary>
+    /// The tick interval. Ticks need not be more frequent, because the core's shortest timer is the heartbeat interval.
+    /// </summary>
     private const int TickMs = 10;
 
     private readonly LoopContext _context;
@@ -78,7 +85,8 @@ internal sealed class EventLoop
     }
 
     /// <inheritdoc cref="Replica.WaitForInput"/>
-    public bool WaitForInput(int timeoutMs) => _context.Inputs.Wait(timeoutMs, forReads: !_components.Reads.IsReadIndexPending);
+    public bool WaitForInput(int timeoutMs) =>
+        _context.Inputs.Wait(timeoutMs, forReads: !_components.Reads.IsReadIndexPending);
 
     /// <inheritdoc cref="Replica.RunOnce"/>
     public bool Run(long nowMs, NodeClock? clock)
@@ -136,8 +144,10 @@ internal sealed class EventLoop
         return inputs.Length > 0;
     }
 
-    /// <summary>Runs the ticks of a planned sleep, so that the inputs meet a current clock. Time beyond the plan is a stall. After a stall, the inputs come
-    /// first: a waiting heartbeat must prevent an election.</summary>
+    /// <summary>
+    /// Runs the ticks of a planned sleep, so that the inputs meet a current clock. Time beyond the plan is a stall.
+    /// After a stall, the inputs come first: a waiting heartbeat must prevent an election.
+    /// </summary>
     private void CatchUp(long nowMs)
     {
         while (_nextTickMs <= nowMs && _nextTickMs < _wakeMs)

@@ -3,9 +3,13 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Follows the leader's time of day, by which credentials expire (ADR 49). Event loop only, unless marked otherwise.</summary>
-/// <remarks>An idle cluster writes no entries, so heartbeats carry the time. Read indexes do too, so that a confirmed read has a time from after its
-/// arrival.</remarks>
+/// <summary>
+/// Follows the leader's time of day, by which credentials expire (ADR 49). Event loop only, unless marked otherwise.
+/// </summary>
+/// <remarks>
+/// An idle cluster writes no entries, so heartbeats carry the time. Read indexes do too, so that a confirmed read has a
+/// time from after its arrival.
+/// </remarks>
 internal sealed class LeaderClock(LoopContext context, Applier applier) : LoopComponent
 {
     private long _offsetMs = (applier.Store?.Current.TimeMs ?? 0) - context.NowMs;
@@ -57,7 +61,11 @@ internal sealed class LeaderClock(LoopContext context, Applier applier) : LoopCo
     private void Step(Message message, long timeMs)
     {
         context.Core.Step(message);
-        if (timeMs is > 0 and <= Attribution.MaxTimeMs && message.From == context.Core.Leader && message.Term == context.Core.Term)
+        if (
+            timeMs is > 0 and <= Attribution.MaxTimeMs
+            && message.From == context.Core.Leader
+            && message.Term == context.Core.Term
+        )
         {
             Follow(timeMs - context.NowMs);
         }

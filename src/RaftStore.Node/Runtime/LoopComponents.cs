@@ -22,8 +22,12 @@ internal sealed class LoopComponents
     private readonly PeerRpc _rpc;
 
     public LoopComponents(
-        LoopContext context, NodeInitialState start, (SnapshotWorker Snapshots, LogFetchWorker LogFetch) workers, SnapshotFile? latest,
-        WaiterPool<WriteWaiter> writePool)
+        LoopContext context,
+        NodeInitialState start,
+        (SnapshotWorker Snapshots, LogFetchWorker LogFetch) workers,
+        SnapshotFile? latest,
+        WaiterPool<WriteWaiter> writePool
+    )
     {
         _context = context;
 
@@ -38,7 +42,16 @@ internal sealed class LoopComponents
         Reads = new ReadPath(context, leaderless, Applier);
         LeaderClock = new LeaderClock(context, Applier);
         LogRetention retention = new(context, _log);
-        SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers, start.LastIndexOfOldKeys);
+        SnapshotScheduler snapshots = new(
+            context,
+            Applier,
+            _log,
+            retention,
+            workers.Snapshots,
+            latest,
+            start.InitialMembers,
+            start.LastIndexOfOldKeys
+        );
         SnapshotDispatcher dispatcher = new(context, Applier, _log, retention, snapshots, workers.Snapshots);
         SnapshotInstaller installer = new(context, Applier, retention, snapshots, workers.Snapshots);
         AdminExecutor admin = new(context, _rpc);
@@ -101,8 +114,16 @@ internal sealed class LoopComponents
 
     public StatusPublisher StatusPublisher { get; }
 
-    public EventLoopStats Load => new(
-        _log.PendingBytes, _held.Count, _writes.Count, Reads.Count, Reads.ConfirmedGroups, _rpc.Count, _writes.RememberedSenders);
+    public EventLoopStats Load =>
+        new(
+            _log.PendingBytes,
+            _held.Count,
+            _writes.Count,
+            Reads.Count,
+            Reads.ConfirmedGroups,
+            _rpc.Count,
+            _writes.RememberedSenders
+        );
 
     /// <summary>Creates the proposer for one background job.</summary>
     public JobProposer CreateProposer() => new(_context, _log, Applier);
@@ -117,4 +138,11 @@ internal sealed class LoopComponents
 /// <param name="PendingRpcs">Pending requests to other members.</param>
 /// <param name="ForwardSenders">Senders whose forwarded writes are remembered for deduplication.</param>
 internal readonly record struct EventLoopStats(
-    long LogBytes, int HeldMessages, int Writes, int Reads, int ConfirmedGroups, int PendingRpcs, int ForwardSenders);
+    long LogBytes,
+    int HeldMessages,
+    int Writes,
+    int Reads,
+    int ConfirmedGroups,
+    int PendingRpcs,
+    int ForwardSenders
+);

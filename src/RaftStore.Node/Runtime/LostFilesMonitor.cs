@@ -2,8 +2,10 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Takes the node out of service while its files are not at their paths (ADR 53). The threads that use the disk notice the loss, and write the files
-/// again. Event loop only.</summary>
+/// <summary>
+/// Takes the node out of service while its files are not at their paths (ADR 53). The threads that use the disk notice
+/// the loss, and write the files again. Event loop only.
+/// </summary>
 internal sealed class LostFilesMonitor(LoopContext context, GuardedFileSystem? files) : LoopComponent
 {
     private FileLoss? _loss;

@@ -5,18 +5,24 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Runs a <see cref="Replica"/> in production: one thread runs the event loop, and one writes the log (ADR 17). A third handles snapshots,
-/// and a fourth reads old entries for lagging followers.</summary>
+/// <summary>
+/// Runs a <see cref="Replica"/> in production: one thread runs the event loop, and one writes the log (ADR 17). A third
+/// handles snapshots, and a fourth reads old entries for lagging followers.
+/// </summary>
 public sealed class NodeRuntime : IDisposable
 {
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
     private const int PollMs = 10;
 
-    /// <summary>The log's thread is woken when there is work. It also wakes up after this timeout, to check the node's files.</summary>
+    /// <summary>
+    /// The log's thread is woken when there is work. It also wakes up after this timeout, to check the node's files.
+    /// </summary>
     private const int IdleWaitMs = 1000;
 
-    /// <summary>If no write completes for this long, <see cref="Stop"/> assumes that the disk is hung. A sync takes milliseconds, or a second or two on a bad
-    /// disk.</summary>
+    /// <summary>
+    /// If no write completes for this long, <see cref="Stop"/> assumes that the disk is hung. A sync takes
+    /// milliseconds, or a second or two on a bad disk.
+    /// </summary>
     private const int DiskHangMs = 5000;
 
     /// <summary>How often the number of active clients is reported to <see cref="IProcessTuning"/>.</summary>
@@ -41,12 +47,20 @@ public sealed class NodeRuntime : IDisposable
     private long _nextLoadSampleMs;
 
     /// <summary>Prepares the runtime without starting its threads.</summary>
-    /// <param name="supervisor">Is told if a thread fails. After a fatal error the node halts, and pending requests never complete.</param>
+    /// <param name="supervisor">
+    /// Is told if a thread fails. After a fatal error the node halts, and pending requests never complete.
+    /// </param>
     /// <param name="clock">The node's clock; null for a clock that runs at the machine's speed.</param>
     /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
     /// <param name="tuning">Optimizations for the whole process; null for none.</param>
     public NodeRuntime(
-        Replica replica, LogWriter log, Supervisor supervisor, NodeClock? clock = null, ActiveClientCounter? clients = null, IProcessTuning? tuning = null)
+        Replica replica,
+        LogWriter log,
+        Supervisor supervisor,
+        NodeClock? clock = null,
+        ActiveClientCounter? clients = null,
+        IProcessTuning? tuning = null
+    )
     {
         _tuning = tuning;
         _clients = clients ?? new ActiveClientCounter();
@@ -71,15 +85,20 @@ public sealed class NodeRuntime : IDisposable
         _replica.SnapshotWorker.Reclaim = tuning is null ? null : tuning.CollectGarbage;
     }
 
-    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Reducing the delay also affects the writes that are already
-    /// being delayed.</summary>
+    /// <summary>
+    /// How long to delay each log write, in milliseconds; 0 unless a fault is injected. Reducing the delay also affects
+    /// the writes that are already being delayed.
+    /// </summary>
     public int LogStallMs
     {
         get => _logStallMs;
         set => _logStallMs = value;
     }
 
-    /// <summary>True on a thread that runs a node's event loop. Code that runs on the event loop's thread must not block or take long.</summary>
+    /// <summary>
+    /// True on a thread that runs a node's event loop. Code that runs on the event loop's thread must not block or take
+    /// long.
+    /// </summary>
     public static bool IsEventLoopThread => _isEventLoopThread;
 
     private bool IsFatal => Volatile.Read(ref _isFatal) != 0;
@@ -100,8 +119,13 @@ public sealed class NodeRuntime : IDisposable
     /// <inheritdoc cref="Replica.Wake"/>
     public void Wake() => _replica.Wake();
 
-    /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
-    /// <returns>False if the disk is hung, in which case some entries are not synced and a background thread is still blocked on the disk.</returns>
+    /// <summary>
+    /// Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.
+    /// </summary>
+    /// <returns>
+    /// False if the disk is hung, in which case some entries are not synced and a background thread is still blocked on
+    /// the disk.
+    /// </returns>
     public bool Stop(int timeoutMs)
     {
         _replica.BeginShutdown();
@@ -134,7 +158,8 @@ public sealed class NodeRuntime : IDisposable
 
     private bool JoinUnlessDiskHangs(Thread thread)
     {
-        // Count the Join attempts instead of reading a clock. If the timeout used a clock, a suspended process would look like a hung disk.
+        // Count the Join attempts instead of reading a clock. If the timeout used a clock, a suspended process would
+        // look like a hung disk.
         int finished = DiskProgress;
         int waits = 0;
         while (thread != Thread.CurrentThread && !thread.Join(PollMs))
@@ -153,7 +178,8 @@ public sealed class NodeRuntime : IDisposable
         return true;
     }
 
-    private void StartThread(Job job, string name, Action run) => _threads.Add(_supervisor.StartThread(job, name, () => RunUntilStopped(run), _ => Halt()));
+    private void StartThread(Job job, string name, Action run) =>
+        _threads.Add(_supervisor.StartThread(job, name, () => RunUntilStopped(run), _ => Halt()));
 
     private void RunUntilStopped(Action run)
     {
@@ -163,7 +189,8 @@ public sealed class NodeRuntime : IDisposable
         }
         catch (OperationCanceledException) when (_workersStopped.IsSet)
         {
-            // The thread was stopped while it wrote a snapshot, or waited for lost files. The node deletes unfinished files when it restarts.
+            // The thread was stopped while it wrote a snapshot, or waited for lost files. The node deletes unfinished
+            // files when it restarts.
         }
         catch (Exception) when (IsFatal)
         {
@@ -186,14 +213,17 @@ public sealed class NodeRuntime : IDisposable
             _replica.RunOnce(_clock.NowMs, _clock);
             _replica.AbandonWaiters();
 
-            // From here on, the event loop starts no new log writes. Writes that have already started are completed and synced before the threads end.
+            // From here on, the event loop starts no new log writes. Writes that have already started are completed and
+            // synced before the threads end.
             _isLoopOver = true;
             _log.Stop();
         }
     }
 
-    // A clock that an injected fault slows down may recover during the sleep, so only a fast clock changes the sleep's length.
-    private int SleepMs() => (int)Math.Ceiling(Math.Max(0, _replica.PlanSleep() - _clock.NowMs) / Math.Max(1, _clock.Factor));
+    // A clock that an injected fault slows down may recover during the sleep, so only a fast clock changes the sleep's
+    // length.
+    private int SleepMs() =>
+        (int)Math.Ceiling(Math.Max(0, _replica.PlanSleep() - _clock.NowMs) / Math.Max(1, _clock.Factor));
 
     private void SampleLoad()
     {
@@ -269,7 +299,9 @@ public sealed class NodeRuntime : IDisposable
         _replica.LogFetchWorker.Stop();
     }
 
-    /// <summary>Stops all threads after a fatal error, without waiting for them. Any thread may call this method.</summary>
+    /// <summary>
+    /// Stops all threads after a fatal error, without waiting for them. Any thread may call this method.
+    /// </summary>
     public void Halt()
     {
         if (Interlocked.Exchange(ref _isFatal, 1) != 0)

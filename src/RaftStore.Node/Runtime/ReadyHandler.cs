@@ -4,7 +4,10 @@ using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Processes the core's <see cref="Ready"/>: sends messages, writes the log and completes reads. No step blocks. Event loop only.</summary>
+/// <summary>
+/// Processes the core's <see cref="Ready"/>: sends messages, writes the log and completes reads. No step blocks. Event
+/// loop only.
+/// </summary>
 internal sealed class ReadyHandler(
     LoopContext context,
     LogState log,
@@ -12,9 +15,12 @@ internal sealed class ReadyHandler(
     LeaderClock clock,
     ReadPath reads,
     (SnapshotDispatcher Dispatcher, SnapshotInstaller Installer) snapshots,
-    LogFetchWorker logFetch)
+    LogFetchWorker logFetch
+)
 {
-    /// <summary>With more to apply, a commit is announced at once, so that the followers apply at the same time as the leader.</summary>
+    /// <summary>
+    /// With more to apply, a commit is announced at once, so that the followers apply at the same time as the leader.
+    /// </summary>
     private const int MaxQuickApplyBytes = 64 << 10;
 
     /// <summary>Processes the core's output until there is none.</summary>

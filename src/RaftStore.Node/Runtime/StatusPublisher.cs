@@ -3,11 +3,16 @@ using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Publishes the node's status as one immutable record. After each iteration of the event loop, a new record is published if the status has changed.
-/// Only the event loop writes the status; any thread may read it.</summary>
+/// <summary>
+/// Publishes the node's status as one immutable record. After each iteration of the event loop, a new record is
+/// published if the status has changed. Only the event loop writes the status; any thread may read it.
+/// </summary>
 internal sealed class StatusPublisher
 {
-    /// <summary>How long the disk alarm stays after a refused write. A follower learns only from refusals that the other voters' disks are full.</summary>
+    /// <summary>
+    /// How long the disk alarm stays after a refused write. A follower learns only from refusals that the other voters'
+    /// disks are full.
+    /// </summary>
     private const int DiskAlarmMs = 5000;
 
     private readonly LoopContext _context;
@@ -31,7 +36,10 @@ internal sealed class StatusPublisher
 
     public NodeStatus Status => _status;
 
-    /// <summary>Signals a new status or view. Heartbeats and the progress of replication are not signalled, so an idle node wakes nobody.</summary>
+    /// <summary>
+    /// Signals a new status or view. Heartbeats and the progress of replication are not signalled, so an idle node
+    /// wakes nobody.
+    /// </summary>
     public ChangeSignal Changes { get; }
 
     /// <summary>Publishes the node's status if it has changed.</summary>
@@ -41,22 +49,38 @@ internal sealed class StatusPublisher
         NodeStatus old = _status;
         RaftNode core = _context.Core;
         long freshAsOfMs = FreshAsOfMs();
-        bool hasSameProgress = old.CommitIndex == core.CommitIndex && old.DurableIndex == core.DurableIndex && old.FirstIndex == core.FirstIndex
-            && old.FreshAsOfMs == freshAsOfMs && old.QuorumRoundTripMs == core.QuorumRoundTripMs && old.SilenceTimeoutMs == core.SilenceTimeoutMs
+        bool hasSameProgress =
+            old.CommitIndex == core.CommitIndex
+            && old.DurableIndex == core.DurableIndex
+            && old.FirstIndex == core.FirstIndex
+            && old.FreshAsOfMs == freshAsOfMs
+            && old.QuorumRoundTripMs == core.QuorumRoundTripMs
+            && old.SilenceTimeoutMs == core.SilenceTimeoutMs
             && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs);
-        bool hasSameState = old.AppliedIndex == core.AppliedIndex && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader()
-            && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
-            && (old.FreshAsOfMs < 0) == (freshAsOfMs < 0) && old.IsChangingLeader == IsChangingLeader()
-            && old.IsDiskStuck == core.IsDiskStuck && old.IsCommitStalled == core.IsCommitStalled
-            && ReferenceEquals(old.LastTransfer, core.LastTransfer) && ReferenceEquals(old.Configuration, core.Configuration)
+        bool hasSameState =
+            old.AppliedIndex == core.AppliedIndex
+            && old.Term == core.Term
+            && old.Role == core.Role
+            && old.Leader == VisibleLeader()
+            && old.SnapshotIndex == _snapshots.LatestIndex
+            && old.HasLogSpace == _log.HasSpace
+            && old.DiskShortage == _log.Shortage
+            && (old.FreshAsOfMs < 0) == (freshAsOfMs < 0)
+            && old.IsChangingLeader == IsChangingLeader()
+            && old.IsDiskStuck == core.IsDiskStuck
+            && old.IsCommitStalled == core.IsCommitStalled
+            && ReferenceEquals(old.LastTransfer, core.LastTransfer)
+            && ReferenceEquals(old.Configuration, core.Configuration)
             && ReferenceEquals(old.AppliedConfiguration, core.AppliedConfiguration)
             && ReferenceEquals(old.Divergence, _context.Divergence)
             && ReferenceEquals(old.Loading, _context.Loading)
             && ReferenceEquals(old.RefusedSnapshot, _context.RefusedSnapshot)
             && ReferenceEquals(old.DamagedSnapshot, _context.DamagedSnapshot)
             && ReferenceEquals(old.DamagedLog, _context.DamagedLog)
-            && ReferenceEquals(old.LostFiles, _context.LostFiles) && ReferenceEquals(old.RepairedFiles, _context.RepairedFiles)
-            && old.HasDiskAlarm == HasDiskAlarm() && old.DiskCompactedRevision == _context.DiskCompactedRevision
+            && ReferenceEquals(old.LostFiles, _context.LostFiles)
+            && ReferenceEquals(old.RepairedFiles, _context.RepairedFiles)
+            && old.HasDiskAlarm == HasDiskAlarm()
+            && old.DiskCompactedRevision == _context.DiskCompactedRevision
             && old.HasMemory != _context.IsLowOnMemory
             && old.SmallMembers == _context.SmallMembers;
         if (!hasSameState || !hasSameProgress)
@@ -119,16 +143,20 @@ internal sealed class StatusPublisher
         };
     }
 
-    // Do not advertise a new leader until it has applied all entries of earlier terms. A node without its files gets no more entries from its leader, so its
-    // watchers must learn that it is cut off.
+    // Do not advertise a new leader until it has applied all entries of earlier terms. A node without its files gets no
+    // more entries from its leader, so its watchers must learn that it is cut off.
     private NodeId VisibleLeader() =>
-        _context.LostFiles is not null || (_context.IsLeader && !_context.Core.IsEstablishedLeader) ? NodeId.None : _context.Core.Leader;
+        _context.LostFiles is not null || (_context.IsLeader && !_context.Core.IsEstablishedLeader)
+            ? NodeId.None
+            : _context.Core.Leader;
 
     private bool IsChangingLeader() => _context.Core.ExpectsLeader && VisibleLeader().IsNone;
 
-    private bool HasDiskAlarm() => !_log.HasSpace || !_context.Core.HasCapacityOnMajority || _context.DiskRefusalMs > _context.NowMs - DiskAlarmMs;
+    private bool HasDiskAlarm() =>
+        !_log.HasSpace || !_context.Core.HasCapacityOnMajority || _context.DiskRefusalMs > _context.NowMs - DiskAlarmMs;
 
-    private long FreshAsOfMs() => _context.Core.StalenessMs(_context.NowMs) is >= 0 and long staleness ? _context.NowMs - staleness : -1;
+    private long FreshAsOfMs() =>
+        _context.Core.StalenessMs(_context.NowMs) is >= 0 and long staleness ? _context.NowMs - staleness : -1;
 
     private void Count()
     {
@@ -153,7 +181,10 @@ internal sealed class StatusPublisher
 
         if (core.Role != _role)
         {
-            _context.Counters.Campaigns += core.Role == RaftRole.Candidate || (core.Role == RaftRole.Leader && _role != RaftRole.Candidate) ? 1 : 0;
+            _context.Counters.Campaigns +=
+                core.Role == RaftRole.Candidate || (core.Role == RaftRole.Leader && _role != RaftRole.Candidate)
+                    ? 1
+                    : 0;
             _role = core.Role;
         }
     }

@@ -17,10 +17,12 @@ internal sealed class IncrementalSnapshotReader(SnapshotFileReader reader, KvSna
     /// <summary>Reads the next piece.</summary>
     /// <returns>True at the end, after every checksum in the file has matched.</returns>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>
-    /// <exception cref="FormatException">The file's content is in a format that this version of RaftStore cannot read.</exception>
+    /// <exception cref="FormatException">
+    /// The file's content is in a format that this version of RaftStore cannot read.
+    /// </exception>
     public bool ReadNext()
     {
-        for (int read = 0; read < pieceBytes;)
+        for (int read = 0; read < pieceBytes; )
         {
             ReadOnlyMemory<byte> block = reader.ReadBlock();
             if (block.IsEmpty)

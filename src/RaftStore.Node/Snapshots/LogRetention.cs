@@ -8,8 +8,9 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// <summary>How often to release the log entries that followers no longer need.</summary>
     public const long ReleaseMs = 1_000;
 
-    // The last entry of each follower's installed snapshot. A follower that has installed a snapshot needs only later entries, even if its match index is still
-    // lower. The dictionary stays small, because the NeededAfter method deletes members that have left the cluster.
+    // The last entry of each follower's installed snapshot. A follower that has installed a snapshot needs only later
+    // entries, even if its match index is still lower. The dictionary stays small, because the NeededAfter method
+    // deletes members that have left the cluster.
     private readonly Dictionary<NodeId, long> _installed = [];
     private (long Previous, long Newest) _snapshots;
     private long _releasedAfter;
@@ -18,7 +19,10 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// <summary>The last index of each snapshot that is being sent, by follower.</summary>
     public Dictionary<NodeId, long> InTransfer { get; } = [];
 
-    /// <summary>Entries before this index cannot be read for followers, because the log is damaged on disk; 0 if the log is intact.</summary>
+    /// <summary>
+    /// Entries before this index cannot be read for followers, because the log is damaged on disk; 0 if the log is
+    /// intact.
+    /// </summary>
     public long DamagedBeforeIndex { get; private set; }
 
     /// <summary>Records that a follower has installed its snapshot.</summary>
@@ -31,14 +35,19 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         log.Release(coveredIndex, NeededAfter());
     }
 
-    /// <summary>Purges the log up to an index covered by a durable snapshot, but keeps the entries that followers need.</summary>
+    /// <summary>
+    /// Purges the log up to an index covered by a durable snapshot, but keeps the entries that followers need.
+    /// </summary>
     public void Purge(long coveredIndex)
     {
         _snapshots = coveredIndex > _snapshots.Newest ? (_snapshots.Newest, coveredIndex) : _snapshots;
         log.Purge(coveredIndex, NeededAfter());
     }
 
-    /// <summary>Releases retained log segments as soon as the followers have received their entries, without waiting for the next snapshot.</summary>
+    /// <summary>
+    /// Releases retained log segments as soon as the followers have received their entries, without waiting for the
+    /// next snapshot.
+    /// </summary>
     public void ReleaseWhenDue(long coveredIndex)
     {
         if (context.NowMs < _nextReleaseMs || log.BaseIndex >= coveredIndex)
@@ -55,8 +64,11 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         }
     }
 
-    /// <summary>Returns the index after which the log must be kept for followers. A follower that is receiving a snapshot needs the entries after that
-    /// snapshot. No entries are kept for a follower that is already behind the start of the log, because that follower will get a snapshot anyway.</summary>
+    /// <summary>
+    /// Returns the index after which the log must be kept for followers. A follower that is receiving a snapshot needs
+    /// the entries after that snapshot. No entries are kept for a follower that is already behind the start of the log,
+    /// because that follower will get a snapshot anyway.
+    /// </summary>
     private long NeededAfter()
     {
         long index = long.MaxValue;
@@ -68,10 +80,14 @@ internal sealed class LogRetention(LoopContext context, LogState log)
 
         foreach (MemberProgress member in members)
         {
-            long has = InTransfer.TryGetValue(member.Id, out long coming) ? coming : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
+            long has = InTransfer.TryGetValue(member.Id, out long coming)
+                ? coming
+                : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
 
             // Retain no entries for a read replica that is suspended or has fallen behind the previous snapshot.
-            bool isGivenUp = context.Core.Configuration.IsReadReplica(member.Id) && (member.IsSuspended || has < _snapshots.Previous);
+            bool isGivenUp =
+                context.Core.Configuration.IsReadReplica(member.Id)
+                && (member.IsSuspended || has < _snapshots.Previous);
             if (has >= log.BaseIndex && !isGivenUp)
             {
                 index = Math.Min(index, has);

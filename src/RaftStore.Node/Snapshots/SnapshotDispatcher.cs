@@ -4,9 +4,17 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides which followers get a snapshot from this leader; the snapshot thread does the sending. Event loop only.</summary>
+/// <summary>
+/// Decides which followers get a snapshot from this leader; the snapshot thread does the sending. Event loop only.
+/// </summary>
 internal sealed class SnapshotDispatcher(
-    LoopContext context, Applier applier, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker) : LoopComponent
+    LoopContext context,
+    Applier applier,
+    LogState log,
+    LogRetention retention,
+    SnapshotScheduler scheduler,
+    SnapshotWorker worker
+) : LoopComponent
 {
     // The term in which all current transfers began.
     private long _term;
@@ -33,7 +41,10 @@ internal sealed class SnapshotDispatcher(
     /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Sends a snapshot to a quarantined member whose log is full, or to a read replica that is out of memory if the present state fits.</summary>
+    /// <summary>
+    /// Sends a snapshot to a quarantined member whose log is full, or to a read replica that is out of memory if the
+    /// present state fits.
+    /// </summary>
     public void Unblock(ClusterStatusResponse report)
     {
         if (retention.InTransfer.ContainsKey(report.From))
@@ -47,26 +58,38 @@ internal sealed class SnapshotDispatcher(
             return;
         }
 
-        // The state must also be smaller than the replica's own. Otherwise a replica that lacks memory for another reason would get snapshots without end.
+        // The state must also be smaller than the replica's own. Otherwise a replica that lacks memory for another
+        // reason would get snapshots without end.
         long fittingBytes = Math.Min(report.MemoryQuotaBytes, report.UsedBytes) / 8 * 7;
-        if (context.Core.Configuration.IsReadReplica(report.From) && applier.Store?.Current.UsedBytes < fittingBytes && scheduler.CanProvideCurrent)
+        if (
+            context.Core.Configuration.IsReadReplica(report.From)
+            && applier.Store?.Current.UsedBytes < fittingBytes
+            && scheduler.CanProvideCurrent
+        )
         {
             Send(report.From, applier.Last.Index);
         }
     }
 
-    /// <summary>Handles a follower's response to a snapshot chunk. The Raft core receives the same response separately.</summary>
+    /// <summary>
+    /// Handles a follower's response to a snapshot chunk. The Raft core receives the same response separately.
+    /// </summary>
     private void Handle(InstallSnapshotResponse response)
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)
         {
-            worker.Enqueue(new ChunkAckJob(response, AreWritesWaiting: context.Core.CommitIndex < context.Core.LastEntry.Index));
+            worker.Enqueue(
+                new ChunkAckJob(response, AreWritesWaiting: context.Core.CommitIndex < context.Core.LastEntry.Index)
+            );
         }
     }
 
     private void Handle(PeerConnectionChange change)
     {
-        if (change is { Channel: PeerChannel.Snapshot, IsConnected: true } && retention.InTransfer.ContainsKey(change.Peer))
+        if (
+            change is { Channel: PeerChannel.Snapshot, IsConnected: true }
+            && retention.InTransfer.ContainsKey(change.Peer)
+        )
         {
             worker.Enqueue(new ResendChunksJob(change.Peer));
         }
@@ -84,7 +107,11 @@ internal sealed class SnapshotDispatcher(
     private void Handle(SendEndedEvent ended)
     {
         context.SnapshotTransfers.Remove(ended.Peer);
-        if (ended.Term != _term || !retention.InTransfer.Remove(ended.Peer, out long index) || ended.Term != context.Core.Term)
+        if (
+            ended.Term != _term
+            || !retention.InTransfer.Remove(ended.Peer, out long index)
+            || ended.Term != context.Core.Term
+        )
         {
             return;
         }

@@ -3,19 +3,24 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Receives snapshots from another node, and replaces this node's state once a snapshot is complete. Event loop only.</summary>
+/// <summary>
+/// Receives snapshots from another node, and replaces this node's state once a snapshot is complete. Event loop only.
+/// </summary>
 internal sealed class SnapshotInstaller(
     LoopContext context,
     Applier applier,
     LogRetention retention,
     SnapshotScheduler scheduler,
-    SnapshotWorker worker) : LoopComponent
+    SnapshotWorker worker
+) : LoopComponent
 {
     public override void Register(InputRouter inputs)
     {
         inputs.Add<ReceiveProgressEvent>(Handle);
         inputs.Add<SnapshotReceivedEvent>(Handle);
-        inputs.Add<LoadProgressEvent>(progress => context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes });
+        inputs.Add<LoadProgressEvent>(progress =>
+            context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes }
+        );
         inputs.Add<SnapshotLoadedEvent>(Handle);
         inputs.Add<RefusedSnapshot>(Handle);
     }
@@ -28,7 +33,8 @@ internal sealed class SnapshotInstaller(
     {
         scheduler.RecordLatest(received.Metadata);
 
-        // If this node has become leader meanwhile, skip the snapshot: a leader's log already has all committed entries.
+        // If this node has become leader meanwhile, skip the snapshot: a leader's log already has all committed
+        // entries.
         if (!context.IsLeader && context.Core.InstallSnapshot(received.Metadata))
         {
             Load(received.Metadata);
@@ -44,7 +50,13 @@ internal sealed class SnapshotInstaller(
     {
         if (progress.Term == context.Core.Term)
         {
-            InstallSnapshotResponse response = new(context.Self, progress.Sender, progress.Term, progress.LastIncluded, progress.NextOffsetBytes);
+            InstallSnapshotResponse response = new(
+                context.Self,
+                progress.Sender,
+                progress.Term,
+                progress.LastIncluded,
+                progress.NextOffsetBytes
+            );
             context.Outbox.Send(response with { IsChecking = progress.IsChecking });
         }
     }
@@ -64,7 +76,8 @@ internal sealed class SnapshotInstaller(
         context.RefusedSnapshot = refused;
     }
 
-    // Drop the old state first, because two states may not fit in memory. After a crash, the node recovers from the snapshot and the log after it.
+    // Drop the old state first, because two states may not fit in memory. After a crash, the node recovers from the
+    // snapshot and the log after it.
     private void Load(SnapshotMetadata snapshot)
     {
         context.Loading = new SnapshotLoadStatus(snapshot.LastIncluded, LoadedBytes: 0, snapshot.LengthBytes);

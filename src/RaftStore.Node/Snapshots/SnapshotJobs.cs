@@ -8,8 +8,12 @@ internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadat
 
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Term">The term in which this node leads.</param>
-/// <param name="MinIndex">The snapshot must cover the log at least up to this index to be useful to the follower.</param>
-/// <param name="IsForReadReplica">True if the peer is a read replica. Snapshots for read replicas are sent with the lowest priority.</param>
+/// <param name="MinIndex">
+/// The snapshot must cover the log at least up to this index to be useful to the follower.
+/// </param>
+/// <param name="IsForReadReplica">
+/// True if the peer is a read replica. Snapshots for read replicas are sent with the lowest priority.
+/// </param>
 internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex, bool IsForReadReplica = false);
 
 /// <summary>A follower has acknowledged an offset in the snapshot file.</summary>
@@ -43,26 +47,41 @@ internal sealed record SnapshotSaveFailedEvent(SnapshotMetadata Metadata);
 internal sealed record ChunkReadyEvent(NodeId Peer, long Term, PeerFrame Frame, SnapshotTransfer Progress);
 
 /// <summary>A snapshot transfer to a follower has ended.</summary>
-/// <param name="IsInstalled">True if the follower has installed the snapshot; false if the transfer was abandoned.</param>
+/// <param name="IsInstalled">
+/// True if the follower has installed the snapshot; false if the transfer was abandoned.
+/// </param>
 internal sealed record SendEndedEvent(NodeId Peer, long Term, bool IsInstalled);
 
-/// <summary>How much of a snapshot has been received. The event loop reports the progress to the node that is sending the snapshot.</summary>
+/// <summary>
+/// How much of a snapshot has been received. The event loop reports the progress to the node that is sending the
+/// snapshot.
+/// </summary>
 /// <param name="IsChecking">True if the whole snapshot has arrived and is being verified.</param>
-internal sealed record ReceiveProgressEvent(NodeId Sender, long Term, EntryId LastIncluded, long NextOffsetBytes, bool IsChecking);
+internal sealed record ReceiveProgressEvent(
+    NodeId Sender,
+    long Term,
+    EntryId LastIncluded,
+    long NextOffsetBytes,
+    bool IsChecking
+);
 
 /// <summary>The disk has no space for an incoming snapshot.</summary>
 /// <param name="NeededBytes">The disk space that the snapshot needs.</param>
 internal sealed record SnapshotNoSpaceEvent(long NeededBytes);
 
-/// <summary>A received snapshot is complete, checked, and durable under its final name. The event loop must respond with <see cref="LoadSnapshotJob"/> or
-/// <see cref="SkipSnapshotLoadJob"/> before the worker reports another snapshot.</summary>
+/// <summary>
+/// A received snapshot is complete, checked, and durable under its final name. The event loop must respond with
+/// <see cref="LoadSnapshotJob"/> or <see cref="SkipSnapshotLoadJob"/> before the worker reports another snapshot.
+/// </summary>
 internal sealed record SnapshotReceivedEvent(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>
 /// <param name="Dropped">The old state, which is freed before the snapshot is loaded; null if there is none.</param>
 internal sealed record LoadSnapshotJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
-/// <summary>Skip loading the snapshot that was just received, because this node's log already has the entries that it covers.</summary>
+/// <summary>
+/// Skip loading the snapshot that was just received, because this node's log already has the entries that it covers.
+/// </summary>
 internal sealed record SkipSnapshotLoadJob;
 
 /// <summary>How much of a snapshot is loaded.</summary>

@@ -4,8 +4,10 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Loads the state from a received snapshot. The event loop drops the old state first, because two states may not fit in memory. Snapshot thread
-/// only.</summary>
+/// <summary>
+/// Loads the state from a received snapshot. The event loop drops the old state first, because two states may not fit
+/// in memory. Snapshot thread only.
+/// </summary>
 internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     /// <summary>Bytes between two progress reports.</summary>
@@ -28,16 +30,23 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         job = job with { Dropped = null };
         Reclaim?.Invoke();
         SnapshotFile? latest = store.Latest;
-        Invariant.Check(latest?.Metadata.LastIncluded == job.Metadata.LastIncluded,
-            $"the snapshot of {job.Metadata.LastIncluded} is to be loaded, but the newest is that of {latest?.Metadata.LastIncluded}");
+        Invariant.Check(
+            latest?.Metadata.LastIncluded == job.Metadata.LastIncluded,
+            $"the snapshot of {job.Metadata.LastIncluded} is to be loaded, but the newest is that of {latest?.Metadata.LastIncluded}"
+        );
         _reader = new IncrementalSnapshotReader(store.OpenContent(latest!), new KvSnapshotLoader(), pieceBytes);
         _job = job;
         _reportedBytes = 0;
     }
 
-    /// <summary>Loads the next piece of the snapshot. Once the whole snapshot is loaded, the new state is passed to the event loop.</summary>
-    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. The node must stop, because it has already dropped its
-    /// old state and cannot load the new one.</exception>
+    /// <summary>
+    /// Loads the next piece of the snapshot. Once the whole snapshot is loaded, the new state is passed to the event
+    /// loop.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">
+    /// The file was damaged on disk after it had been checked. The node must stop, because it has already dropped its
+    /// old state and cannot load the new one.
+    /// </exception>
     public void LoadNext()
     {
         LoadSnapshotJob job = _job!;

@@ -4,8 +4,9 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. Verification holds only one key version in memory at a
-/// time. The file gets its final name only after verification, so a corrupt snapshot from the sender can never prevent a restart.
+/// <summary>Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. Verification
+/// holds only one key version in memory at a time. The file gets its final name only after verification, so a corrupt
+/// snapshot from the sender can never prevent a restart.
 /// Snapshot thread only.</summary>
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
@@ -13,8 +14,11 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     private IncrementalSnapshotReader? _reader;
     private bool _isUndecided;
 
-    /// <summary>True if a received snapshot can be checked now. A new snapshot is not checked until the event loop has decided whether to load the previous
-    /// snapshot. Without this wait, the new snapshot could replace a file that the node is about to load.</summary>
+    /// <summary>
+    /// True if a received snapshot can be checked now. A new snapshot is not checked until the event loop has decided
+    /// whether to load the previous snapshot. Without this wait, the new snapshot could replace a file that the node is
+    /// about to load.
+    /// </summary>
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
@@ -32,14 +36,15 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 
         if (chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
         {
-            // The chunk belongs to a snapshot that is already complete. The sender gets its acknowledgement once the snapshot is installed.
+            // The chunk belongs to a snapshot that is already complete. The sender gets its acknowledgement once the
+            // snapshot is installed.
             return;
         }
 
         if (store.MissingBytes(chunk.Snapshot) > 0)
         {
-            // The snapshot does not fit on the disk, so ignore the chunk: the sender retries and eventually gives up. Storing part of the snapshot would waste
-            // disk space that the log needs.
+            // The snapshot does not fit on the disk, so ignore the chunk: the sender retries and eventually gives up.
+            // Storing part of the snapshot would waste disk space that the log needs.
             inputs.AddEvent(new SnapshotNoSpaceEvent(chunk.Snapshot.LengthBytes));
             return;
         }
@@ -61,7 +66,10 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
     }
 
-    /// <summary>Checks the next piece of the snapshot. After the last piece, makes the file durable under its final name and tells the event loop.</summary>
+    /// <summary>
+    /// Checks the next piece of the snapshot. After the last piece, makes the file durable under its final name and
+    /// tells the event loop.
+    /// </summary>
     public void CheckNext()
     {
         InstallSnapshot whole = _checked!;
@@ -82,19 +90,26 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
-            // The file is dropped. The response to the next probe tells the sender that the received data was discarded.
+            // The file is dropped. The response to the next probe tells the sender that the received data was
+            // discarded.
         }
     }
 
-    /// <summary>Records that the event loop has decided whether to load the last snapshot. The next snapshot is not checked while the last snapshot is still
-    /// being loaded.</summary>
+    /// <summary>
+    /// Records that the event loop has decided whether to load the last snapshot. The next snapshot is not checked
+    /// while the last snapshot is still being loaded.
+    /// </summary>
     public void Decided() => _isUndecided = false;
 
     private void BeginChecking(InstallSnapshot last)
     {
         try
         {
-            _reader = new IncrementalSnapshotReader(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
+            _reader = new IncrementalSnapshotReader(
+                store.OpenReceived(last.Snapshot),
+                new KvSnapshotLoader(checksOnly: true),
+                pieceBytes
+            );
         }
         catch (DataDirectoryException damage)
         {
@@ -112,15 +127,26 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         _checked = null;
     }
 
-    /// <summary>Discards a snapshot that was corrupted in transit, on this disk or in the sender's memory, and asks the sender to start over.</summary>
+    /// <summary>
+    /// Discards a snapshot that was corrupted in transit, on this disk or in the sender's memory, and asks the sender
+    /// to start over.
+    /// </summary>
     private void Refuse(InstallSnapshot chunk, Exception damage)
     {
         EndChecking();
         store.DropReceived();
-        inputs.AddEvent(new RefusedSnapshot(chunk.From, chunk.Snapshot.LastIncluded, (damage as DataDirectoryException)?.Diagnosis ?? damage.Message));
+        inputs.AddEvent(
+            new RefusedSnapshot(
+                chunk.From,
+                chunk.Snapshot.LastIncluded,
+                (damage as DataDirectoryException)?.Diagnosis ?? damage.Message
+            )
+        );
         Report(chunk, 0);
     }
 
-    private void Report(InstallSnapshot chunk, long nextOffset, bool isChecking = false)
-        => inputs.AddEvent(new ReceiveProgressEvent(chunk.From, chunk.Term, chunk.Snapshot.LastIncluded, nextOffset, isChecking));
+    private void Report(InstallSnapshot chunk, long nextOffset, bool isChecking = false) =>
+        inputs.AddEvent(
+            new ReceiveProgressEvent(chunk.From, chunk.Term, chunk.Snapshot.LastIncluded, nextOffset, isChecking)
+        );
 }

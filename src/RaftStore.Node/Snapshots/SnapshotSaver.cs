@@ -5,8 +5,10 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Writes a captured state to a snapshot file. Snapshot thread only.</summary>
 internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rate)
 {
-    /// <summary>A callback that blocks until the given time, and then returns the current time. If the callback is null, snapshots are written without
-    /// waiting.</summary>
+    /// <summary>
+    /// A callback that blocks until the given time, and then returns the current time. If the callback is null,
+    /// snapshots are written without waiting.
+    /// </summary>
     public Func<long, long>? WaitUntil { get; set; }
 
     /// <summary>Writes the file and makes it durable under its final name.</summary>
@@ -31,10 +33,20 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
         }
     }
 
-    /// <summary>Limits how fast one snapshot is written. The rate counts uncompressed bytes, so that it limits the CPU time too.</summary>
-    private sealed class WriteThrottle(SnapshotRateLimiter rate, Func<long, long>? waitUntil, SnapshotSpaceEstimator space, long nowMs)
+    /// <summary>
+    /// Limits how fast one snapshot is written. The rate counts uncompressed bytes, so that it limits the CPU time too.
+    /// </summary>
+    private sealed class WriteThrottle(
+        SnapshotRateLimiter rate,
+        Func<long, long>? waitUntil,
+        SnapshotSpaceEstimator space,
+        long nowMs
+    )
     {
-        /// <summary>The shortest wait. Several short waits are combined into one, because on a busy machine the thread wakes up late from every wait.</summary>
+        /// <summary>
+        /// The shortest wait. Several short waits are combined into one, because on a busy machine the thread wakes up
+        /// late from every wait.
+        /// </summary>
         private const long MinWaitMs = 20;
 
         private long _nowMs = nowMs;

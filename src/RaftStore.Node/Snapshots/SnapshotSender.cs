@@ -3,26 +3,38 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Sends one snapshot to one follower, with a window of chunks. Sending resumes at the offset that the follower acknowledges. Snapshot thread
-/// only.</summary>
-/// <remarks>If the follower stops responding, the sender probes the follower by sending the last byte again. An open connection is reliable and ordered, so the
-/// response to a probe shows whether all earlier bytes have arrived. For example, if 4 MiB were sent and the follower acknowledges 3 MiB, the last MiB is
-/// resent.</remarks>
+/// <summary>
+/// Sends one snapshot to one follower, with a window of chunks. Sending resumes at the offset that the follower
+/// acknowledges. Snapshot thread only.
+/// </summary>
+/// <remarks>
+/// If the follower stops responding, the sender probes the follower by sending the last byte again. An open connection
+/// is reliable and ordered, so the response to a probe shows whether all earlier bytes have arrived. For example, if 4
+/// MiB were sent and the follower acknowledges 3 MiB, the last MiB is resent.
+/// </remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
-    /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
+    /// <summary>
+    /// The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.
+    /// </summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The maximum delay between probes; the delay doubles with each probe. Without a maximum, the sender would be slow to notice that the follower
-    /// has installed the snapshot.</summary>
+    /// <summary>
+    /// The maximum delay between probes; the delay doubles with each probe. Without a maximum, the sender would be slow
+    /// to notice that the follower has installed the snapshot.
+    /// </summary>
     private const long MaxProbeMs = 1_000;
 
-    /// <summary>The leader stops sending to a follower that is silent for this long. If the follower responds again later, the Raft core starts a new snapshot
-    /// transfer.</summary>
+    /// <summary>
+    /// The leader stops sending to a follower that is silent for this long. If the follower responds again later, the
+    /// Raft core starts a new snapshot transfer.
+    /// </summary>
     private const long SilentMs = 30_000;
 
-    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. The timeout gives a follower enough time to load even
-    /// the largest snapshot.</summary>
+    /// <summary>
+    /// The leader stops sending to a follower that responds but makes no progress for this long. The timeout gives a
+    /// follower enough time to load even the largest snapshot.
+    /// </summary>
     private const long StuckMs = 600_000;
 
     // How much of the file had been sent at the time of each outstanding probe, in bytes.
@@ -32,7 +44,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private long _ackedOffset;
     private long _heldOffset;
 
-    // The highest offset that the follower ever acknowledged. Data that is discarded and resent does not count as progress.
+    // The highest offset that the follower ever acknowledged. Data that is discarded and resent does not count as
+    // progress.
     private long _maxHeldOffset;
     private long _lastAckMs = nowMs;
     private long _lastProgressMs = nowMs;
@@ -61,13 +74,18 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     public int NextBytes => _isProbing ? 1 : (int)Math.Min(chunkBytes, LengthBytes - _nextOffset);
 
     /// <summary>True if a probe is due, or the window allows another chunk.</summary>
-    public bool CanSend => _isProbing || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
+    public bool CanSend =>
+        _isProbing || (_nextOffset < LengthBytes && _nextOffset - _heldOffset < (long)WindowChunks * chunkBytes);
 
-    /// <summary>True if the follower discarded the complete snapshot, because it was corrupted in transit or on either node.</summary>
+    /// <summary>
+    /// True if the follower discarded the complete snapshot, because it was corrupted in transit or on either node.
+    /// </summary>
     public bool IsRefused => _ackedOffset == 0 && _nextOffset == LengthBytes;
 
-    /// <summary>True if the follower has discarded the chunks received so far. A follower discards the chunks if they are corrupt or if its disk is
-    /// full.</summary>
+    /// <summary>
+    /// True if the follower has discarded the chunks received so far. A follower discards the chunks if they are
+    /// corrupt or if its disk is full.
+    /// </summary>
     public bool MustRestart => _ackedOffset == 0 && _maxHeldOffset > 0;
 
     /// <summary>True once this node's own file has been read completely and found intact.</summary>
@@ -121,8 +139,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // If the follower acknowledges the same offset twice, a chunk may be lost. A repeated offset does not prove a loss: it may be a late response to an
-        // earlier probe, or to a chunk that was already resent.
+        // If the follower acknowledges the same offset twice, a chunk may be lost. A repeated offset does not prove a
+        // loss: it may be a late response to an earlier probe, or to a chunk that was already resent.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }

@@ -4,11 +4,21 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Read replicas have the lowest priority: they get a chunk only
-/// if no other member is ready for one. Snapshot thread only.</summary>
-/// <remarks>A chunk counts towards the rate limit only if writes are waiting for their commit. Otherwise the transfer is as fast as the disks and the link
-/// allow. If the transfer slows the writes down, they wait for a larger share of the time, and more chunks count.</remarks>
-internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, SnapshotRateLimiter rate, InputQueue inputs)
+/// <summary>
+/// All snapshots that this leader is sending. The followers take turns, one chunk each. Read replicas have the lowest
+/// priority: they get a chunk only if no other member is ready for one. Snapshot thread only.
+/// </summary>
+/// <remarks>
+/// A chunk counts towards the rate limit only if writes are waiting for their commit. Otherwise the transfer is as fast
+/// as the disks and the link allow. If the transfer slows the writes down, they wait for a larger share of the time,
+/// and more chunks count.
+/// </remarks>
+internal sealed class SnapshotSenders(
+    NodeOptions options,
+    SnapshotStore store,
+    SnapshotRateLimiter rate,
+    InputQueue inputs
+)
 {
     private readonly List<SnapshotSender> _sends = [];
     private int _turn;
@@ -17,7 +27,9 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     /// <summary>True if a chunk can be sent now.</summary>
     public bool CanSend(long nowMs) => rate.IsOpen(nowMs) && _sends.Exists(send => send.CanSend);
 
-    /// <summary>Starts sending the newest snapshot, or reports failure if that snapshot is too old for the follower.</summary>
+    /// <summary>
+    /// Starts sending the newest snapshot, or reports failure if that snapshot is too old for the follower.
+    /// </summary>
     public void Begin(SendSnapshotJob job, long nowMs)
     {
         _sends.RemoveAll(send => send.Peer == job.Peer);
@@ -27,13 +39,20 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
             return;
         }
 
-        _sends.Add(new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs) { IsForReadReplica = job.IsForReadReplica });
+        _sends.Add(
+            new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs)
+            {
+                IsForReadReplica = job.IsForReadReplica,
+            }
+        );
     }
 
     public void Handle(ChunkAckJob job, long nowMs)
     {
         (InstallSnapshotResponse response, _areWritesWaiting) = job;
-        int index = _sends.FindIndex(send => send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded);
+        int index = _sends.FindIndex(send =>
+            send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded
+        );
         if (index < 0)
         {
             return;
@@ -60,9 +79,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         try
         {
             using SnapshotFileReader content = store.OpenContent(refused.File);
-            while (!content.ReadBlock().IsEmpty)
-            {
-            }
+            while (!content.ReadBlock().IsEmpty) { }
 
             refused.IsVerified = true;
         }
@@ -84,18 +101,26 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         DropOldFiles();
     }
 
-    /// <summary>Call this after a new snapshot is written. Deletes the older snapshots that are not being sent. If the new file has taken the name of one with
-    /// an old key, the transfers of that one end.</summary>
+    /// <summary>
+    /// Call this after a new snapshot is written. Deletes the older snapshots that are not being sent. If the new file
+    /// has taken the name of one with an old key, the transfers of that one end.
+    /// </summary>
     public void SnapshotWritten()
     {
         EndAll(send => !IsOld(send) && send.File.Key != store.Latest!.Key);
         DropOldFiles();
     }
 
-    /// <summary>Stops sending older snapshots, to free their disk space. A follower whose transfer is cancelled gets the newest snapshot instead.</summary>
+    /// <summary>
+    /// Stops sending older snapshots, to free their disk space. A follower whose transfer is cancelled gets the newest
+    /// snapshot instead.
+    /// </summary>
     public void CancelOld() => EndAll(IsOld);
 
-    /// <summary>Sends one chunk to the next follower, unless the rate limit is reached or that follower has too many chunks in flight.</summary>
+    /// <summary>
+    /// Sends one chunk to the next follower, unless the rate limit is reached or that follower has too many chunks in
+    /// flight.
+    /// </summary>
     public bool SendNext(long nowMs)
     {
         for (int i = _sends.Count - 1; i >= 0; i--)
@@ -127,7 +152,9 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         int bytes = send.NextBytes;
         long offset = send.NextOffset;
         FrameEnvelope envelope = new(options.Cluster, options.Raft.Id, send.Peer, send.Term);
-        PeerFrame frame = SnapshotChunkCodec.Encode(envelope, send.Metadata, offset, bytes, target => Read(send.File, offset, target));
+        PeerFrame frame = SnapshotChunkCodec.Encode(envelope, send.Metadata, offset, bytes, target =>
+            Read(send.File, offset, target)
+        );
         rate.Spend(_areWritesWaiting ? bytes : 0, nowMs);
         send.Sent(bytes, nowMs);
         inputs.AddEvent(new ChunkReadyEvent(send.Peer, send.Term, frame, send.Progress));
@@ -136,7 +163,10 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     private void Read(SnapshotFile file, long offset, Span<byte> target)
     {
         int read = store.ReadRaw(file, offset, target);
-        Invariant.Check(read == target.Length, $"{file.FileName} ends {target.Length - read} bytes before its length of {file.Metadata.LengthBytes}");
+        Invariant.Check(
+            read == target.Length,
+            $"{file.FileName} ends {target.Length - read} bytes before its length of {file.Metadata.LengthBytes}"
+        );
     }
 
     private void EndAll(Func<SnapshotSender, bool> isAbandoned)

@@ -3,15 +3,22 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Does slow I/O for the event loop, one job at a time: writes, sends, receives and loads snapshots, and writes the quarantine mark. The worker has
-/// its own thread in production; in a simulation, the simulator calls the worker.</summary>
+/// <summary>
+/// Does slow I/O for the event loop, one job at a time: writes, sends, receives and loads snapshots, and writes the
+/// quarantine mark. The worker has its own thread in production; in a simulation, the simulator calls the worker.
+/// </summary>
 public sealed class SnapshotWorker
 {
-    /// <summary>Maximum number of chunks that may wait to be written. Chunks beyond the limit are dropped, and the sender resends them. The limit
-    /// leaves room for probes behind the sender's window.</summary>
+    /// <summary>
+    /// Maximum number of chunks that may wait to be written. Chunks beyond the limit are dropped, and the sender
+    /// resends them. The limit leaves room for probes behind the sender's window.
+    /// </summary>
     internal const int MaxChunks = 16;
 
-    /// <summary>How many chunks of a file are checked or loaded in one step. A step takes a few milliseconds, so that other jobs do not wait long.</summary>
+    /// <summary>
+    /// How many chunks of a file are checked or loaded in one step. A step takes a few milliseconds, so that other jobs
+    /// do not wait long.
+    /// </summary>
     private const int PieceChunks = 16;
 
     private readonly object _gate = new();
@@ -67,8 +74,10 @@ public sealed class SnapshotWorker
 
     private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _hasJob;
 
-    /// <summary>A callback that blocks until the given time, and then returns the current time. The callback enforces the rate limit for writing snapshots. If
-    /// the callback is null, as in a simulation, snapshots are written without waiting.</summary>
+    /// <summary>
+    /// A callback that blocks until the given time, and then returns the current time. The callback enforces the rate
+    /// limit for writing snapshots. If the callback is null, as in a simulation, snapshots are written without waiting.
+    /// </summary>
     internal Func<long, long>? WaitUntil
     {
         set => _saver.WaitUntil = value;
@@ -106,8 +115,9 @@ public sealed class SnapshotWorker
 
     /// <summary>Does the next piece of work: handles at most one chunk, or writes one snapshot.</summary>
     /// <returns>True if the worker did any work.</returns>
-    /// <exception cref="StorageException">The disk failed for a reason other than lack of space, or a stored snapshot is damaged: the node must
-    /// stop.</exception>
+    /// <exception cref="StorageException">
+    /// The disk failed for a reason other than lack of space, or a stored snapshot is damaged: the node must stop.
+    /// </exception>
     public bool RunOnce(long nowMs)
     {
         object? job = NextJob();
@@ -200,7 +210,9 @@ public sealed class SnapshotWorker
         {
             case SaveSnapshotJob save:
                 SnapshotFile? file = _saver.Save(save, nowMs);
-                _inputs.AddEvent(file is null ? new SnapshotSaveFailedEvent(save.Metadata) : new SnapshotSavedEvent(file.Metadata));
+                _inputs.AddEvent(
+                    file is null ? new SnapshotSaveFailedEvent(save.Metadata) : new SnapshotSavedEvent(file.Metadata)
+                );
                 _senders.SnapshotWritten();
                 break;
             case SendSnapshotJob send:

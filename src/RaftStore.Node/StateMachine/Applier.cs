@@ -4,26 +4,41 @@ using RaftStore.Node.Writes;
 
 namespace RaftStore.Node.StateMachine;
 
-/// <summary>Applies committed entries to the state machine, in order, and passes the results to the waiting writes. Applying pauses after a few milliseconds,
-/// even in the middle of a batch or an entry, and continues in the next iteration. Event loop only, except for <see cref="Store"/>.</summary>
-/// <remarks>Readers see the state only between two batches, because a snapshot can only end at a batch boundary. Entries are reported to the Raft core as
-/// applied only once they are visible to readers.</remarks>
+/// <summary>
+/// Applies committed entries to the state machine, in order, and passes the results to the waiting writes. Applying
+/// pauses after a few milliseconds, even in the middle of a batch or an entry, and continues in the next iteration.
+/// Event loop only, except for <see cref="Store"/>.
+/// </summary>
+/// <remarks>
+/// Readers see the state only between two batches, because a snapshot can only end at a batch boundary. Entries are
+/// reported to the Raft core as applied only once they are visible to readers.
+/// </remarks>
 #pragma warning disable CA1001 // The source of the token has no timer, and nobody waits on its handle: there is nothing to dispose of.
 internal sealed class Applier
 #pragma warning restore CA1001
 {
-    /// <summary>How long one iteration may apply entries, in microseconds. Heartbeats, votes and responses are delayed while entries are being applied. The
-    /// limit leaves time for the rest of the iteration, which should finish within 10 ms in total.</summary>
+    /// <summary>
+    /// How long one iteration may apply entries, in microseconds. Heartbeats, votes and responses are delayed while
+    /// entries are being applied. The limit leaves time for the rest of the iteration, which should finish within 10 ms
+    /// in total.
+    /// </summary>
     public const int SliceUs = 5000;
 
-    /// <summary>How many versions to write or drop before checking the clock again. Writing or dropping one version takes 1 to 4 µs.</summary>
+    /// <summary>
+    /// How many versions to write or drop before checking the clock again. Writing or dropping one version takes 1 to 4
+    /// µs.
+    /// </summary>
     public const int VersionsAtOnce = 64;
 
-    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. To keep up under load, reclaiming may take up to twice as long
-    /// as applying the entries took.</summary>
+    /// <summary>
+    /// The minimum time budget for reclaiming memory in one iteration, in microseconds. To keep up under load,
+    /// reclaiming may take up to twice as long as applying the entries took.
+    /// </summary>
     private const int MinReclaimUs = 100;
 
-    /// <summary>An entry that takes this long to apply is reported, in microseconds. Clients notice such a pause.</summary>
+    /// <summary>
+    /// An entry that takes this long to apply is reported, in microseconds. Clients notice such a pause.
+    /// </summary>
     private const int SlowEntryUs = 1_000_000;
 
     private readonly LoopContext _context;
@@ -52,7 +67,8 @@ internal sealed class Applier
     // True if a snapshot was installed and Apply has not reported the installation yet.
     private bool _isReplaced;
 
-    // The last entry and the cluster time of the last finished batch. A finished batch is not visible to readers until it is published.
+    // The last entry and the cluster time of the last finished batch. A finished batch is not visible to readers until
+    // it is published.
     private EntryId _done;
     private long _doneClusterTimeMs;
 
@@ -67,8 +83,10 @@ internal sealed class Applier
         _microseconds = start.Microseconds;
         _done = Last = start.Initial.Applied;
         _doneClusterTimeMs = ClusterTimeMs = start.Store.Current.ClusterTimeMs;
-        Invariant.Check(start.Store.Current.AppliedIndex == Last.Index,
-            $"the store is at index {start.Store.Current.AppliedIndex}, but entry {Last} counts as applied");
+        Invariant.Check(
+            start.Store.Current.AppliedIndex == Last.Index,
+            $"the store is at index {start.Store.Current.AppliedIndex}, but entry {Last} counts as applied"
+        );
     }
 
     /// <summary>The state machine; null while a snapshot is being loaded.</summary>
@@ -91,14 +109,21 @@ internal sealed class Applier
     /// <summary>True if the store is close to its memory limit.</summary>
     public bool IsMemoryShort => _store?.MemoryBytes > _context.Options.MaxStoreBytes / 16 * 15;
 
-    private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
+    private bool CanApply =>
+        _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
 
-    /// <summary>True if no entries can be applied until the memory of dropped key versions is reclaimed. Reclaiming the memory is quick, unless a snapshot that
-    /// is being written still uses the dropped key versions.</summary>
-    private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
+    /// <summary>
+    /// True if no entries can be applied until the memory of dropped key versions is reclaimed. Reclaiming the memory
+    /// is quick, unless a snapshot that is being written still uses the dropped key versions.
+    /// </summary>
+    private bool MustReclaim =>
+        _store!.MemoryBytes > _context.Options.MaxStoreBytes
+        && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
-    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before its writes are
-    /// acknowledged.</summary>
+    /// <summary>
+    /// Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before its
+    /// writes are acknowledged.
+    /// </summary>
     /// <returns>True if new entries or a new snapshot have become visible since the last call.</returns>
     public bool Apply()
     {
@@ -115,10 +140,10 @@ internal sealed class Applier
         long startUs = _microseconds();
         long endUs = startUs + SliceUs;
 
-        // If a batch spans several iterations, make it visible as soon as it is applied. Readers should not also have to wait for the next batch, which may be
-        // just as slow to apply.
+        // If a batch spans several iterations, make it visible as soon as it is applied. Readers should not also have
+        // to wait for the next batch, which may be just as slow to apply.
         bool isOverdue = _batch is not null;
-        for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs);)
+        for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs); )
         {
             _batch = null;
             _done = batch.Last;
@@ -143,7 +168,10 @@ internal sealed class Applier
         return isReplaced || Last != before;
     }
 
-    /// <summary>Drops the state, to free memory for the snapshot that replaces it. Until the snapshot is loaded, nothing is applied.</summary>
+    /// <summary>
+    /// Drops the state, to free memory for the snapshot that replaces it. Until the snapshot is loaded, nothing is
+    /// applied.
+    /// </summary>
     /// <param name="snapshotIndex">The last index of the snapshot that replaces the state.</param>
     /// <returns>The dropped state, for another thread to dispose of; null if there was none.</returns>
     public KvStore? DropState(long snapshotIndex)
@@ -168,10 +196,18 @@ internal sealed class Applier
     /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
-        Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");
-        Invariant.Check(metadata.LastIncluded.Index > _done.Index, $"a snapshot of {metadata.LastIncluded} cannot replace the state at {_done}");
-        Invariant.Check(store.Current.AppliedIndex == metadata.LastIncluded.Index,
-            $"the snapshot of {metadata.LastIncluded} holds the state at {store.Current.AppliedIndex}");
+        Invariant.Check(
+            _store is null,
+            $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped"
+        );
+        Invariant.Check(
+            metadata.LastIncluded.Index > _done.Index,
+            $"a snapshot of {metadata.LastIncluded} cannot replace the state at {_done}"
+        );
+        Invariant.Check(
+            store.Current.AppliedIndex == metadata.LastIncluded.Index,
+            $"the snapshot of {metadata.LastIncluded} holds the state at {store.Current.AppliedIndex}"
+        );
         Use(store);
         _isReplaced = true;
         _done = Last = metadata.LastIncluded;
@@ -201,9 +237,7 @@ internal sealed class Applier
         if (_store?.Reclaim(VersionsAtOnce / 4, IsMemoryShort) == true)
         {
             long endUs = _microseconds() + (MustReclaim ? SliceUs : Math.Clamp(2 * _appliedUs, MinReclaimUs, SliceUs));
-            while (_store.Reclaim(VersionsAtOnce / 4, IsMemoryShort) && _microseconds() < endUs)
-            {
-            }
+            while (_store.Reclaim(VersionsAtOnce / 4, IsMemoryShort) && _microseconds() < endUs) { }
         }
 
         _appliedUs = 0;
@@ -242,8 +276,7 @@ internal sealed class Applier
                     return true;
                 }
             }
-        }
-        while (_microseconds() < endUs);
+        } while (_microseconds() < endUs);
         return false;
     }
 
@@ -261,7 +294,11 @@ internal sealed class Applier
                 _leaseStarts = _store!.LeaseStarts;
 
                 // An entry that is not a command only advances the applied index and the cluster time.
-                _store.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
+                _store.Begin(
+                    entry.Id.Index,
+                    batch.ClusterTimeMs,
+                    entry.Kind == EntryKind.Command ? entry.Payload : default
+                );
                 _isInEntry = true;
             }
 
@@ -275,7 +312,11 @@ internal sealed class Applier
 
     private void ReportIfSlow(Entry entry)
     {
-        if (_context.Options.Observer is { } observer && _microseconds() - _entryStartUs is >= SlowEntryUs and long tookUs && entry.Kind == EntryKind.Command)
+        if (
+            _context.Options.Observer is { } observer
+            && _microseconds() - _entryStartUs is >= SlowEntryUs and long tookUs
+            && entry.Kind == EntryKind.Command
+        )
         {
             string? account = _store!.Current.Table<AuthView>().Find(KvCommand.AccountOf(entry.Payload))?.Name;
             observer.SlowEntryApplied(entry.Id.Index, account, TimeSpan.FromMicroseconds(tookUs));

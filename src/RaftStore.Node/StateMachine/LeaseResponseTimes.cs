@@ -3,29 +3,43 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.StateMachine;
 
-/// <summary>Remembers when clients got the responses to their grants and renewals. The state machine counts a TTL from the proposal, but a
-/// client counts it from the response. A slow entry, a slow disk or a lagging follower can put seconds between the two. Event loop only.</summary>
+/// <summary>
+/// Remembers when clients got the responses to their grants and renewals. The state machine counts a TTL from the
+/// proposal, but a client counts it from the response. A slow entry, a slow disk or a lagging follower can put seconds
+/// between the two. Event loop only.
+/// </summary>
 internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
 {
-    /// <summary>Responses to proposals within this many milliseconds share a record. Their leases may end that much later.</summary>
+    /// <summary>
+    /// Responses to proposals within this many milliseconds share a record. Their leases may end that much later.
+    /// </summary>
     private const int ResolutionMs = 100;
 
-    /// <summary>How long to wait for the member that forwarded a renewal. After the default request timeout, its client has got an error instead.</summary>
+    /// <summary>
+    /// How long to wait for the member that forwarded a renewal. After the default request timeout, its client has got
+    /// an error instead.
+    /// </summary>
     private const int MaxWaitMs = 5000;
 
-    /// <summary>The limit of each collection. Half as many records cover at least 13 minutes, and a longer TTL hardly notices a late response.</summary>
+    /// <summary>
+    /// The limit of each collection. Half as many records cover at least 13 minutes, and a longer TTL hardly notices a
+    /// late response.
+    /// </summary>
     private const int MaxCount = 16_384;
 
     // The responses that may not have been sent yet, oldest first.
     private readonly Queue<(PendingResponse Response, long AppliedMs)> _pending = new();
     private PendingResponse _newest;
 
-    // The records: the proposals from cluster time _proposedMs[i] up to the next record had their responses by _respondedMs[i] on this node's clock.
+    // The records: the proposals from cluster time _proposedMs[i] up to the next record had their responses by
+    // _respondedMs[i] on this node's clock.
     private readonly List<long> _proposedMs = [];
     private readonly List<long> _respondedMs = [];
 
     /// <summary>Notes that an entry of a batch has granted or renewed a lease.</summary>
-    /// <param name="origin">The member that forwarded the entry, and responds once it has applied the batch; none for this node.</param>
+    /// <param name="origin">
+    /// The member that forwarded the entry, and responds once it has applied the batch; none for this node.
+    /// </param>
     public void Add(EntryBatch batch, NodeId origin)
     {
         PendingResponse response = new(origin, batch.LastIndex, batch.ClusterTimeMs);
@@ -33,9 +47,14 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
         {
             _pending.Enqueue((_newest = response, context.NowMs));
         }
-        else if (!context.IsLeader && _pending.Count == 0 && context.Core.StalenessMs(context.NowMs) is >= 0 and <= MaxWaitMs)
+        else if (
+            !context.IsLeader
+            && _pending.Count == 0
+            && context.Core.StalenessMs(context.NowMs) is >= 0 and <= MaxWaitMs
+        )
         {
-            // This follower may lead next. It applies the entry at about the time of the response, unless it is catching up.
+            // This follower may lead next. It applies the entry at about the time of the response, unless it is
+            // catching up.
             Record(batch.ClusterTimeMs);
         }
     }
@@ -52,14 +71,22 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
     {
         RecordOldest();
         IReadOnlyList<MemberProgress>? members = null;
-        while (_pending.TryPeek(out (PendingResponse Response, long AppliedMs) oldest)
-            && (IsSent(oldest.Response) || context.NowMs - oldest.AppliedMs >= MaxWaitMs))
+        while (
+            _pending.TryPeek(out (PendingResponse Response, long AppliedMs) oldest)
+            && (IsSent(oldest.Response) || context.NowMs - oldest.AppliedMs >= MaxWaitMs)
+        )
         {
             _pending.Dequeue();
         }
 
-        bool IsSent(PendingResponse response) => context.Core.AppliedIndex >= response.Index && (response.Origin.IsNone
-            || !(members ??= context.Core.Progress).Any(member => member.Id == response.Origin && member.AppliedIndex < response.Index));
+        bool IsSent(PendingResponse response) =>
+            context.Core.AppliedIndex >= response.Index
+            && (
+                response.Origin.IsNone
+                || !(members ??= context.Core.Progress).Any(member =>
+                    member.Id == response.Origin && member.AppliedIndex < response.Index
+                )
+            );
     }
 
     public override void Submit() => RecordOldest();

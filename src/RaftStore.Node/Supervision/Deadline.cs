@@ -1,7 +1,9 @@
 namespace RaftStore.Node.Supervision;
 
-/// <summary>A token source that is cancelled after a timeout, or with another token. <c>CancelAfter</c> on a linked source would do the same, but a callback
-/// that throws on its timer ends the process.</summary>
+/// <summary>
+/// A token source that is cancelled after a timeout, or with another token. <c>CancelAfter</c> on a linked source would
+/// do the same, but a callback that throws on its timer ends the process.
+/// </summary>
 public sealed class Deadline : CancellationTokenSource
 {
     private readonly CancellationTokenRegistration _link;

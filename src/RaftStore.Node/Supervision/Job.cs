@@ -9,14 +9,19 @@ public enum JobKind
     /// <summary>Work for one request, stream or connection. Only that ends.</summary>
     Client,
 
-    /// <summary>Work for many clients. It ends their waits or streams, so that none misses anything. The next client starts it again.</summary>
+    /// <summary>
+    /// Work for many clients. It ends their waits or streams, so that none misses anything. The next client starts it
+    /// again.
+    /// </summary>
     Shared,
 
     /// <summary>A side job. It starts again after a growing pause, with its last good state.</summary>
     Side,
 }
 
-/// <summary>A kind of work that a <see cref="Supervisor"/> runs. This is the list of all that a server does in the background.</summary>
+/// <summary>
+/// A kind of work that a <see cref="Supervisor"/> runs. This is the list of all that a server does in the background.
+/// </summary>
 /// <param name="Name">The name in the log and in the health check.</param>
 /// <param name="Kind">What its failure ends.</param>
 public sealed record Job(string Name, JobKind Kind)
@@ -102,7 +107,9 @@ public sealed record Job(string Name, JobKind Kind)
     /// <summary>Writes the audit log. It fails closed: until it works again, the log counts as unwritable.</summary>
     public static readonly Job AuditLog = new("audit log", JobKind.Side);
 
-    /// <summary>Takes backups and archives changes. It resumes from what the target holds, so never across a gap.</summary>
+    /// <summary>
+    /// Takes backups and archives changes. It resumes from what the target holds, so never across a gap.
+    /// </summary>
     public static readonly Job Backups = new("backups", JobKind.Side);
 
     /// <summary>Delivers the frames that an injected fault has delayed.</summary>

@@ -1,9 +1,14 @@
 namespace RaftStore.Node.Supervision;
 
-/// <summary>Moves work to another thread for a caller that awaits it. That caller gets any exception, so this needs no <see cref="Supervisor"/>.</summary>
+/// <summary>
+/// Moves work to another thread for a caller that awaits it. That caller gets any exception, so this needs no
+/// <see cref="Supervisor"/>.
+/// </summary>
 public static class Offload
 {
-    /// <summary>Runs a call on the thread pool, away from the caller's locks and its <see cref="SynchronizationContext"/>.</summary>
+    /// <summary>
+    /// Runs a call on the thread pool, away from the caller's locks and its <see cref="SynchronizationContext"/>.
+    /// </summary>
     public static Task RunAsync(Action call) => Task.Run(call);
 
     /// <inheritdoc cref="RunAsync(Action)"/>
@@ -12,7 +17,9 @@ public static class Offload
     /// <inheritdoc cref="RunAsync(Action)"/>
     public static Task<T> RunAsync<T>(Func<Task<T>> call) => Task.Run(call);
 
-    /// <summary>Runs a call that may block for long on a thread of its own, which leaves the thread pool free for requests.</summary>
+    /// <summary>
+    /// Runs a call that may block for long on a thread of its own, which leaves the thread pool free for requests.
+    /// </summary>
     public static Task<T> RunBlockingAsync<T>(Func<T> call) =>
         Task.Factory.StartNew(call, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 

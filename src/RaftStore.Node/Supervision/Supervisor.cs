@@ -1,11 +1,20 @@
 namespace RaftStore.Node.Supervision;
 
-/// <summary>Starts all of a node's tasks, threads and timers, so that a failure ends only what it belongs to (ADR 60). Thread-safe.</summary>
-/// <remarks>No exception of a job leaves this class. A job's <c>onFailure</c> runs first, and releases or ends what the job has left behind. The job's
-/// <see cref="JobKind"/> then decides what follows. A broken invariant of Raft or of the store stops the node, whichever job has found it.</remarks>
+/// <summary>
+/// Starts all of a node's tasks, threads and timers, so that a failure ends only what it belongs to (ADR 60).
+/// Thread-safe.
+/// </summary>
+/// <remarks>
+/// No exception of a job leaves this class. A job's <c>onFailure</c> runs first, and releases or ends what the job has
+/// left behind. The job's <see cref="JobKind"/> then decides what follows. A broken invariant of Raft or of the store
+/// stops the node, whichever job has found it.
+/// </remarks>
 public sealed class Supervisor
 {
-    /// <summary>A job counts as failing for this many milliseconds after a failure. The slowest job runs once a minute, so it has had another turn.</summary>
+    /// <summary>
+    /// A job counts as failing for this many milliseconds after a failure. The slowest job runs once a minute, so it
+    /// has had another turn.
+    /// </summary>
     public const int RecoveryMs = 120_000;
 
     /// <summary>The first pause before a restart, in milliseconds. It doubles with each failure.</summary>
@@ -13,7 +22,9 @@ public sealed class Supervisor
 
     private const int MaxPauseMs = 10_000;
 
-    /// <summary>Each job logs at most one failure in this many milliseconds, because clients may be able to cause them.</summary>
+    /// <summary>
+    /// Each job logs at most one failure in this many milliseconds, because clients may be able to cause them.
+    /// </summary>
     private const int LogIntervalMs = 1000;
 
     private readonly TimeProvider _time;
@@ -28,7 +39,9 @@ public sealed class Supervisor
 
     /// <summary>Creates a supervisor without jobs.</summary>
     /// <param name="time">The machine's clock; null for the real one.</param>
-    /// <param name="stopNode">Halts the node after a fatal error. Called on the thread that has failed, possibly more than once.</param>
+    /// <param name="stopNode">
+    /// Halts the node after a fatal error. Called on the thread that has failed, possibly more than once.
+    /// </param>
     /// <param name="log">Logs a failure that the node survives.</param>
     public Supervisor(TimeProvider? time, Action<Exception> stopNode, Action<Job, Exception> log)
     {
@@ -38,7 +51,10 @@ public sealed class Supervisor
         Time = new SupervisedTime(this, _time);
     }
 
-    /// <summary>The clock for delays and timeouts. A token that times out runs its callbacks on a timer, so this clock's timers are supervised too.</summary>
+    /// <summary>
+    /// The clock for delays and timeouts. A token that times out runs its callbacks on a timer, so this clock's timers
+    /// are supervised too.
+    /// </summary>
     public TimeProvider Time { get; }
 
     /// <summary>The machine's monotonic time, in milliseconds.</summary>
@@ -47,13 +63,17 @@ public sealed class Supervisor
     /// <summary>How many failures the node has survived. Each is a bug.</summary>
     public long ContainedCount => Interlocked.Read(ref _containedCount);
 
-    /// <summary>Called before each run of a job, and within a job where a failure would be worst. Tests and the simulator throw from it.</summary>
+    /// <summary>
+    /// Called before each run of a job, and within a job where a failure would be worst. Tests and the simulator throw
+    /// from it.
+    /// </summary>
     public Action<Job>? Failpoint { get; set; }
 
     private bool IsStopping => _stopping.Task.IsCompleted;
 
     /// <summary>Starts a job that nobody awaits. It runs on the caller's thread until its first wait.</summary>
-    public void Start(Job job, Func<Task> run, Action<Exception>? onFailure = null) => _ = RunAsync(job, run, onFailure);
+    public void Start(Job job, Func<Task> run, Action<Exception>? onFailure = null) =>
+        _ = RunAsync(job, run, onFailure);
 
     /// <summary>Like <see cref="Start"/>, for a caller that waits for the job's end.</summary>
     /// <returns>A task that completes when the job has ended for good. It never faults.</returns>
@@ -71,14 +91,19 @@ public sealed class Supervisor
             {
                 Handle(job, failure, onFailure);
             }
-        }
-        while (await WaitToRestartAsync(job));
+        } while (await WaitToRestartAsync(job));
     }
 
     /// <summary>Starts a job that blocks, on a background thread of its own.</summary>
     /// <param name="stackBytes">The size of the thread's stack; 0 for the default.</param>
     /// <exception cref="OutOfMemoryException">The process may not start another thread.</exception>
-    public Thread StartThread(Job job, string threadName, Action run, Action<Exception>? onFailure = null, int stackBytes = 0)
+    public Thread StartThread(
+        Job job,
+        string threadName,
+        Action run,
+        Action<Exception>? onFailure = null,
+        int stackBytes = 0
+    )
     {
         Thread thread = new(RunUntilDone, stackBytes) { Name = threadName, IsBackground = true };
         thread.UnsafeStart();
@@ -96,8 +121,17 @@ public sealed class Supervisor
         }
     }
 
-    /// <summary>Starts a timer, as <see cref="TimeProvider.CreateTimer"/> does. A side job skips the ticks within its pause after a failure.</summary>
-    public ITimer StartTimer(Job job, Action tick, TimeSpan dueTime, TimeSpan period, Action<Exception>? onFailure = null)
+    /// <summary>
+    /// Starts a timer, as <see cref="TimeProvider.CreateTimer"/> does. A side job skips the ticks within its pause
+    /// after a failure.
+    /// </summary>
+    public ITimer StartTimer(
+        Job job,
+        Action tick,
+        TimeSpan dueTime,
+        TimeSpan period,
+        Action<Exception>? onFailure = null
+    )
     {
         long pausedUntilMs = long.MinValue;
         return _time.CreateTimer(Tick, state: null, dueTime, period);
@@ -117,7 +151,8 @@ public sealed class Supervisor
     }
 
     /// <summary>Runs a job once on the thread pool, ahead of the work in the pool's common queue.</summary>
-    public void Post(Job job, Action run) => ThreadPool.UnsafeQueueUserWorkItem(work => TryRun(job, work), run, preferLocal: true);
+    public void Post(Job job, Action run) =>
+        ThreadPool.UnsafeQueueUserWorkItem(work => TryRun(job, work), run, preferLocal: true);
 
     /// <summary>Runs a job once on this thread, which belongs to somebody else.</summary>
     /// <returns>False if the job has thrown.</returns>
@@ -136,7 +171,10 @@ public sealed class Supervisor
         }
     }
 
-    /// <summary>Stops the node, or counts and logs the failure. For code that catches an unexpected exception itself. Never throws.</summary>
+    /// <summary>
+    /// Stops the node, or counts and logs the failure. For code that catches an unexpected exception itself. Never
+    /// throws.
+    /// </summary>
     public void Report(Job job, Exception failure)
     {
         try
@@ -156,29 +194,40 @@ public sealed class Supervisor
         }
         catch (Exception)
         {
-            // Even the report has failed, for example for lack of memory. The process may belong to an application, and must go on.
+            // Even the report has failed, for example for lack of memory. The process may belong to an application, and
+            // must go on.
         }
     }
 
-    /// <summary>The shared jobs and side jobs that have failed within <see cref="RecoveryMs"/>, ordered by name.</summary>
+    /// <summary>
+    /// The shared jobs and side jobs that have failed within <see cref="RecoveryMs"/>, ordered by name.
+    /// </summary>
     public JobFailure[] FindFailingJobs()
     {
         lock (_failures)
         {
-            IEnumerable<JobFailure> failing = _failures.Values.Where(failure => failure.Job.Kind != JobKind.Client && IsRecent(failure));
+            IEnumerable<JobFailure> failing = _failures.Values.Where(failure =>
+                failure.Job.Kind != JobKind.Client && IsRecent(failure)
+            );
             return [.. failing.OrderBy(failure => failure.Job.Name, StringComparer.Ordinal)];
         }
     }
 
-    /// <summary>From now on, no job starts again, and a cancellation is an ordinary ending for all. Each job's owner still has to end it.</summary>
+    /// <summary>
+    /// From now on, no job starts again, and a cancellation is an ordinary ending for all. Each job's owner still has
+    /// to end it.
+    /// </summary>
     public void BeginShutdown() => _stopping.TrySetResult();
 
-    private static Exception? FindBrokenInvariant(Exception? failure) => failure switch
-    {
-        null or RaftInvariantException or KvInvariantException => failure,
-        AggregateException many => many.InnerExceptions.Select(FindBrokenInvariant).FirstOrDefault(broken => broken is not null),
-        _ => FindBrokenInvariant(failure.InnerException),
-    };
+    private static Exception? FindBrokenInvariant(Exception? failure) =>
+        failure switch
+        {
+            null or RaftInvariantException or KvInvariantException => failure,
+            AggregateException many => many
+                .InnerExceptions.Select(FindBrokenInvariant)
+                .FirstOrDefault(broken => broken is not null),
+            _ => FindBrokenInvariant(failure.InnerException),
+        };
 
     private void Handle(Job job, Exception failure, Action<Exception>? onFailure)
     {
@@ -205,7 +254,12 @@ public sealed class Supervisor
         lock (_failures)
         {
             long nowMs = NowMs;
-            JobFailure failure = new(job, $"{exception.GetType().Name}: {exception.Message}") { TimeMs = nowMs, LoggedMs = nowMs, PauseMs = MinPauseMs };
+            JobFailure failure = new(job, $"{exception.GetType().Name}: {exception.Message}")
+            {
+                TimeMs = nowMs,
+                LoggedMs = nowMs,
+                PauseMs = MinPauseMs,
+            };
             _failures.TryGetValue(job, out JobFailure? last);
             _failures[job] = failure;
             if (last is null || !IsRecent(last))
@@ -243,7 +297,9 @@ public sealed class Supervisor
         }
 
         Task pause = _stopping.Task.WaitAsync(TimeSpan.FromMilliseconds(PauseMsOf(job)), _time);
-        await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await pause.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+        );
         return !IsStopping;
     }
 

@@ -1,7 +1,13 @@
 namespace RaftStore.Node.Threads;
 
-/// <summary>Counts recently active clients, as a measure of load for <see cref="IProcessTuning"/>. Thread-safe, unless marked otherwise.</summary>
-/// <remarks>Connections alone would miss a client that multiplexes its requests. Waiting requests alone would miss stale reads, which never wait.</remarks>
+/// <summary>
+/// Counts recently active clients, as a measure of load for <see cref="IProcessTuning"/>. Thread-safe, unless marked
+/// otherwise.
+/// </summary>
+/// <remarks>
+/// Connections alone would miss a client that multiplexes its requests. Waiting requests alone would miss stale reads,
+/// which never wait.
+/// </remarks>
 public sealed class ActiveClientCounter
 {
     private int _period = 1;
@@ -24,7 +30,10 @@ public sealed class ActiveClientCounter
     internal void NoteWaiting(int requests) => _peakWaiting = Math.Max(_peakWaiting, requests);
 
     /// <summary>Returns the count of active clients, and resets it. Event loop only.</summary>
-    /// <returns>The connections that were active since the last call, or the most requests that waited at once, whichever is higher.</returns>
+    /// <returns>
+    /// The connections that were active since the last call, or the most requests that waited at once, whichever is
+    /// higher.
+    /// </returns>
     internal int Take()
     {
         Interlocked.Increment(ref _period);

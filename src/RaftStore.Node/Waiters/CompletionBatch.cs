@@ -8,21 +8,29 @@ internal enum ContinuationMode
     /// <summary>All continuations run on the event loop's thread, because a simulation has no other thread.</summary>
     AllInline,
 
-    /// <summary>Continuations run on the thread pool, unless at most <see cref="CompletionBatch.MaxInline"/> callers of an iteration ask for the event loop's
-    /// thread.</summary>
+    /// <summary>
+    /// Continuations run on the thread pool, unless at most <see cref="CompletionBatch.MaxInline"/> callers of an
+    /// iteration ask for the event loop's thread.
+    /// </summary>
     SomeInline,
 }
 
-/// <summary>Collects the requests that an iteration has completed, and then runs their continuations, inline or on the thread pool. One work item serves many
-/// callers. Event loop only.</summary>
+/// <summary>
+/// Collects the requests that an iteration has completed, and then runs their continuations, inline or on the thread
+/// pool. One work item serves many callers. Event loop only.
+/// </summary>
 internal sealed class CompletionBatch
 {
-    /// <summary>Building this many responses takes the event loop no longer than waking a thread for them. Under load there are more, and the loop builds
-    /// none.</summary>
+    /// <summary>
+    /// Building this many responses takes the event loop no longer than waking a thread for them. Under load there are
+    /// more, and the loop builds none.
+    /// </summary>
     public const int MaxInline = 4;
 
-    /// <summary>The maximum number of callers that one work item resumes. Work items are kept small, so that a large batch of callers is spread over all
-    /// processors.</summary>
+    /// <summary>
+    /// The maximum number of callers that one work item resumes. Work items are kept small, so that a large batch of
+    /// callers is spread over all processors.
+    /// </summary>
     private const int WorkItemLength = 64;
 
     /// <summary>Maximum number of work items to keep for reuse.</summary>

@@ -12,8 +12,10 @@ internal interface IPendingContinuation
     void Deliver();
 }
 
-/// <summary>A <see cref="ValueTask{TResult}"/> for one caller, without an allocation. The waiter returns to its pool when the caller takes the
-/// result.</summary>
+/// <summary>
+/// A <see cref="ValueTask{TResult}"/> for one caller, without an allocation. The waiter returns to its pool when the
+/// caller takes the result.
+/// </summary>
 internal abstract class PooledCompletion<TResult> : Waiter, IPendingContinuation
 {
     private readonly CompletionSource _source;
@@ -23,7 +25,9 @@ internal abstract class PooledCompletion<TResult> : Waiter, IPendingContinuation
     /// <summary>The result that <see cref="Deliver"/> gives to the caller.</summary>
     public TResult? Result { get; set; }
 
-    /// <summary>Creates the task that the caller awaits. Call this method once each time the waiter is taken from its pool.</summary>
+    /// <summary>
+    /// Creates the task that the caller awaits. Call this method once each time the waiter is taken from its pool.
+    /// </summary>
     public ValueTask<TResult> CreateTask() => _source.CreateTask(Timeout.InfiniteTimeSpan, CancellationToken.None);
 
     /// <inheritdoc/>
@@ -41,7 +45,8 @@ internal abstract class PooledCompletion<TResult> : Waiter, IPendingContinuation
     /// <summary>Clears the fields of the derived class and returns the waiter to the pool.</summary>
     protected abstract void Recycle();
 
-    private sealed class CompletionSource(PooledCompletion<TResult> owner) : ValueTaskCompletionSource<TResult>(runContinuationsAsynchronously: false)
+    private sealed class CompletionSource(PooledCompletion<TResult> owner)
+        : ValueTaskCompletionSource<TResult>(runContinuationsAsynchronously: false)
     {
         /// <inheritdoc/>
         protected override void AfterConsumed() => owner.Reset();

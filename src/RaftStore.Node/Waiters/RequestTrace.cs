@@ -2,8 +2,10 @@ using System.Diagnostics;
 
 namespace RaftStore.Node.Waiters;
 
-/// <summary>The spans of one sampled request on this node. A request passes through consecutive stages, and each stage gets a child span of
-/// <paramref name="parent"/>. Event loop only.</summary>
+/// <summary>
+/// The spans of one sampled request on this node. A request passes through consecutive stages, and each stage gets a
+/// child span of <paramref name="parent"/>. Event loop only.
+/// </summary>
 /// <param name="node">This node's name; null if it is not a member yet.</param>
 internal sealed class RequestTrace(ActivitySource source, ActivityContext parent, string? node)
 {
@@ -13,8 +15,10 @@ internal sealed class RequestTrace(ActivitySource source, ActivityContext parent
     /// <summary>A follower waits for the leader's response to a write.</summary>
     public const string Forward = "raft.forward";
 
-    /// <summary>The leader writes the entry to its own disk. The span of the disk write overlaps the <see cref="Quorum"/> span, and may even outlast the
-    /// request.</summary>
+    /// <summary>
+    /// The leader writes the entry to its own disk. The span of the disk write overlaps the <see cref="Quorum"/> span,
+    /// and may even outlast the request.
+    /// </summary>
     public const string Log = "raft.log";
 
     /// <summary>The leader waits until a majority has the entry on disk.</summary>
@@ -26,13 +30,18 @@ internal sealed class RequestTrace(ActivitySource source, ActivityContext parent
     /// <summary>A linearizable read waits for its ReadIndex to be confirmed and applied.</summary>
     public const string ReadIndex = "raft.read_index";
 
-    /// <summary>The span of the current stage; null before the first stage, after the last, or if the sampler dropped it.</summary>
+    /// <summary>
+    /// The span of the current stage; null before the first stage, after the last, or if the sampler dropped it.
+    /// </summary>
     public Activity? Stage { get; private set; }
 
     /// <summary>Ends a span with an error.</summary>
-    public static void Fail(Activity? span, string error) => span?.SetTag("error.type", error).SetStatus(ActivityStatusCode.Error).Stop();
+    public static void Fail(Activity? span, string error) =>
+        span?.SetTag("error.type", error).SetStatus(ActivityStatusCode.Error).Stop();
 
-    /// <summary>Ends the current stage and begins another. Does nothing if the request is already in that stage.</summary>
+    /// <summary>
+    /// Ends the current stage and begins another. Does nothing if the request is already in that stage.
+    /// </summary>
     public void Enter(string stage)
     {
         if (Stage?.OperationName != stage)

@@ -1,14 +1,19 @@
 namespace RaftStore.Node.Waiters;
 
-/// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many waiters there are. A deadline never fires
-/// early. A deadline may fire late by up to one slot plus one event loop tick. Event loop only.</summary>
+/// <summary>
+/// The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many waiters there
+/// are. A deadline never fires early. A deadline may fire late by up to one slot plus one event loop tick. Event loop
+/// only.
+/// </summary>
 internal sealed class TimerWheel
 {
     /// <summary>The base-2 logarithm of a slot's length in milliseconds.</summary>
     private const int SlotShift = 4;
 
-    /// <summary>One turn of 512 slots takes 8 s, longer than the usual request timeout. A deadline that is more than one turn away stays in its slot for
-    /// several turns of the wheel.</summary>
+    /// <summary>
+    /// One turn of 512 slots takes 8 s, longer than the usual request timeout. A deadline that is more than one turn
+    /// away stays in its slot for several turns of the wheel.
+    /// </summary>
     private const int SlotCount = 512;
 
     private readonly Waiter?[] _first = new Waiter?[SlotCount];
@@ -72,7 +77,9 @@ internal sealed class TimerWheel
         Count--;
     }
 
-    /// <summary>Returns a time that is not after the first deadline, and not after <paramref name="limitMs"/>.</summary>
+    /// <summary>
+    /// Returns a time that is not after the first deadline, and not after <paramref name="limitMs"/>.
+    /// </summary>
     public long FirstDueMs(long limitMs)
     {
         for (long slotNumber = _slotNumber; Count > 0 && slotNumber <= limitMs >> SlotShift; slotNumber++)
@@ -96,7 +103,8 @@ internal sealed class TimerWheel
             return;
         }
 
-        // Revisit the last slot that the previous call checked, because that slot may hold waiters that were not due yet.
+        // Revisit the last slot that the previous call checked, because that slot may hold waiters that were not due
+        // yet.
         long steps = Math.Min(slotNumber - _slotNumber, SlotCount - 1);
         for (long step = 0; step <= steps; step++)
         {
@@ -108,7 +116,7 @@ internal sealed class TimerWheel
 
     private void TakeDue(int slot, long nowMs, List<Waiter> due)
     {
-        for (Waiter? waiter = _first[slot]; waiter is not null;)
+        for (Waiter? waiter = _first[slot]; waiter is not null; )
         {
             Waiter? next = waiter.WheelNext;
             if (waiter.DeadlineMs <= nowMs)

@@ -1,7 +1,10 @@
 namespace RaftStore.Node.Waiters;
 
-/// <summary>A request that waits in the event loop until a deadline. Lists, the write table and the timer wheel are intrusive: they link waiters through these
-/// fields to avoid allocations. The event loop owns a queued waiter until the waiter completes.</summary>
+/// <summary>
+/// A request that waits in the event loop until a deadline. Lists, the write table and the timer wheel are intrusive:
+/// they link waiters through these fields to avoid allocations. The event loop owns a queued waiter until the waiter
+/// completes.
+/// </summary>
 internal abstract class Waiter
 {
     /// <summary>The request's deadline, on the event loop's clock in milliseconds.</summary>

@@ -7,7 +7,10 @@ namespace RaftStore.Node.Waiters;
 internal sealed class WaiterPool<T>(Func<WaiterPool<T>, T> make)
     where T : class
 {
-    /// <summary>The maximum pool size. In the rare case that the pool is full, a returned waiter is left to the garbage collector.</summary>
+    /// <summary>
+    /// The maximum pool size. In the rare case that the pool is full, a returned waiter is left to the garbage
+    /// collector.
+    /// </summary>
     private const int MaxKept = 4096;
 
     private readonly ConcurrentQueue<T> _kept = new();

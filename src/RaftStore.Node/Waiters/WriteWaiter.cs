@@ -2,13 +2,18 @@ namespace RaftStore.Node.Waiters;
 
 internal enum WriteStage : byte
 {
-    /// <summary>The write is not proposed or forwarded yet. A write that times out in this stage was certainly not applied.</summary>
+    /// <summary>
+    /// The write is not proposed or forwarded yet. A write that times out in this stage was certainly not applied.
+    /// </summary>
     Waiting,
 
     /// <summary>The write is in this node's log.</summary>
     Proposed,
 
-    /// <summary>The write's outcome is known, because the log is applied up to the write's index. Readers cannot see the applied entry yet.</summary>
+    /// <summary>
+    /// The write's outcome is known, because the log is applied up to the write's index. Readers cannot see the applied
+    /// entry yet.
+    /// </summary>
     Applied,
 
     /// <summary>The write was sent to the leader.</summary>
@@ -32,20 +37,30 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>The id that <see cref="Origin"/> assigned to the write.</summary>
     public ulong OriginId { get; set; }
 
-    /// <summary>On the leader: true if the entry must record <see cref="Origin"/> and <see cref="OriginId"/>. On the node that forwarded the write: true if the
-    /// outcome can still be learned from the log.</summary>
+    /// <summary>
+    /// On the leader: true if the entry must record <see cref="Origin"/> and <see cref="OriginId"/>. On the node that
+    /// forwarded the write: true if the outcome can still be learned from the log.
+    /// </summary>
     public bool RecordsOrigin { get; set; }
 
     public WriteStage Stage { get; set; }
 
-    /// <summary>The key under which the write is looked up. A proposed write is looked up by its log index, and a forwarded write by its request id. Once a
-    /// forwarded write is committed, its key is the log index that this node must apply before it responds.</summary>
+    /// <summary>
+    /// The key under which the write is looked up. A proposed write is looked up by its log index, and a forwarded
+    /// write by its request id. Once a forwarded write is committed, its key is the log index that this node must apply
+    /// before it responds.
+    /// </summary>
     public long Key { get; set; }
 
-    /// <summary>The term of the write's entry. This property is meaningful only for a write in the proposed or the forwarded stage.</summary>
+    /// <summary>
+    /// The term of the write's entry. This property is meaningful only for a write in the proposed or the forwarded
+    /// stage.
+    /// </summary>
     public long Term { get; set; }
 
-    /// <summary>The node to which the write was forwarded. This property is meaningful only for a write in the forwarded stage.</summary>
+    /// <summary>
+    /// The node to which the write was forwarded. This property is meaningful only for a write in the forwarded stage.
+    /// </summary>
     public NodeId ForwardedTo { get; set; }
 
     /// <summary>When the write was forwarded, in milliseconds on the event loop's clock.</summary>

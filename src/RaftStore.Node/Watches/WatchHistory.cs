@@ -5,22 +5,36 @@ namespace RaftStore.Node.Watches;
 /// <summary>Reads the changes that a watch has missed, using the store's history.</summary>
 public static class WatchHistory
 {
-    /// <summary>The default memory limit for the messages of one read, in bytes. Between two reads of the history, a watch keeps no key versions in the store's
-    /// memory.</summary>
+    /// <summary>
+    /// The default memory limit for the messages of one read, in bytes. Between two reads of the history, a watch keeps
+    /// no key versions in the store's memory.
+    /// </summary>
     public const long PieceBytes = 256 << 10;
 
-    /// <summary>The maximum number of changes that one read scans, whether or not the watch reports them. A revision is never split, so one large revision may
-    /// exceed the limit.</summary>
+    /// <summary>
+    /// The maximum number of changes that one read scans, whether or not the watch reports them. A revision is never
+    /// split, so one large revision may exceed the limit.
+    /// </summary>
     private const int PieceChanges = 100_000;
 
     /// <summary>Reads the watch messages for the changes made after the given revision.</summary>
-    /// <param name="after">The revision after which to start. The changes after the starting revision must not have been compacted.</param>
+    /// <param name="after">
+    /// The revision after which to start. The changes after the starting revision must not have been compacted.
+    /// </param>
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
-    /// <returns>The last revision that was read, and the size of the first message if that message exceeded the memory limit. The size is 0 if the first
-    /// message fit.</returns>
+    /// <returns>
+    /// The last revision that was read, and the size of the first message if that message exceeded the memory limit.
+    /// The size is 0 if the first message fit.
+    /// </returns>
     /// <exception cref="RevisionCompactedException">The changes were compacted.</exception>
-    public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
+    public static (long Revision, long NeededBytes) Read(
+        KvReader reader,
+        WatchQuery query,
+        long after,
+        List<WatchMessage> into,
+        long maxBytes = PieceBytes
+    )
     {
         WatchMessage message = new(after);
         long doneBytes = 0;
@@ -43,7 +57,8 @@ public static class WatchHistory
             {
                 // As in etcd, a change at a compacted revision is reported without its previous value.
                 bool withPrevious = query.WantsPrevious && message.Revision > reader.View.CompactedRevision;
-                int previousBytes = withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.Length : 0;
+                int previousBytes =
+                    withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.Length : 0;
                 messageBytes += WatchedChange.MemoryOf(1, change.Item.Length + previousBytes);
                 if (doneBytes + messageBytes <= maxBytes)
                 {

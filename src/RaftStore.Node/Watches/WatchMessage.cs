@@ -2,12 +2,18 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Node.Watches;
 
-/// <summary>One change of a key. A change is copied out of the store once, and shared by the watches that report it.</summary>
+/// <summary>
+/// One change of a key. A change is copied out of the store once, and shared by the watches that report it.
+/// </summary>
 /// <param name="Item">The new version. For a deletion, the item has no value and its version number is 0.</param>
-/// <param name="Previous">The version that was replaced or deleted; null if there was none, or if the watch did not request previous versions.</param>
+/// <param name="Previous">
+/// The version that was replaced or deleted; null if there was none, or if the watch did not request previous versions.
+/// </param>
 public sealed record WatchedChange(KvItem Item, KvItem? Previous)
 {
-    /// <summary>The estimated memory overhead of a change, in bytes, on top of two copies of its keys and values.</summary>
+    /// <summary>
+    /// The estimated memory overhead of a change, in bytes, on top of two copies of its keys and values.
+    /// </summary>
     private const int OverheadBytes = 320;
 
     private int _references;
@@ -16,17 +22,25 @@ public sealed record WatchedChange(KvItem Item, KvItem? Previous)
     public byte[]? Encoded { get; set; }
 
     /// <summary>The total length of the change's keys and values, in bytes.</summary>
-    public long Bytes => (long)Item.Key.Length + Item.Value.Length + (Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
+    public long Bytes =>
+        (long)Item.Key.Length
+        + Item.Value.Length
+        + (Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
 
     /// <summary>Estimates how many bytes of memory some changes use, including their encoded forms.</summary>
     /// <param name="bytes">The total length of the changes' keys and values.</param>
     public static long MemoryOf(long count, long bytes) => (count * OverheadBytes) + (2 * bytes);
 
     /// <summary>Copies a change out of the store.</summary>
-    public static WatchedChange Copy(in KvChangeSpan change, bool withPrevious)
-        => new(change.Item.ToItem(), withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.ToItem() : null);
+    public static WatchedChange Copy(in KvChangeSpan change, bool withPrevious) =>
+        new(
+            change.Item.ToItem(),
+            withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.ToItem() : null
+        );
 
-    /// <summary>Counts the queued messages that contain this change, so that its memory is counted only once. Thread-safe.</summary>
+    /// <summary>
+    /// Counts the queued messages that contain this change, so that its memory is counted only once. Thread-safe.
+    /// </summary>
     /// <returns>The new count.</returns>
     public int AddReferences(int count) => Interlocked.Add(ref _references, count);
 }

@@ -34,9 +34,13 @@ public sealed class WatchQuery(KeyRange keys)
     public static int Compare(WatchQuery left, WatchQuery right)
     {
         int order = left.Keys.Start.Span.SequenceCompareTo(right.Keys.Start.Span);
-        order = order != 0 ? order : left.Keys.End.GetValueOrDefault().Span.SequenceCompareTo(right.Keys.End.GetValueOrDefault().Span);
+        order =
+            order != 0
+                ? order
+                : left.Keys.End.GetValueOrDefault().Span.SequenceCompareTo(right.Keys.End.GetValueOrDefault().Span);
         return order != 0 ? order : left.Flags.CompareTo(right.Flags);
     }
 
-    private (bool, bool, bool, bool, bool, bool) Flags => (Keys.End.HasValue, HasPuts, HasDeletes, WantsPrevious, KeysOnly, Utf8);
+    private (bool, bool, bool, bool, bool, bool) Flags =>
+        (Keys.End.HasValue, HasPuts, HasDeletes, WantsPrevious, KeysOnly, Utf8);
 }

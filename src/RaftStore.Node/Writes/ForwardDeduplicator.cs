@@ -10,24 +10,35 @@ internal enum DeduplicationResult
     MaybeDuplicate,
 }
 
-/// <summary>Accepts each forwarded command at most once, even if the transport delivers it twice. A forwarded command carries a term, and only the leader of
-/// that term accepts the command. The node remembers the commands of its last few terms as leader, but not across restarts. If the node no longer remembers a
-/// command's term, it cannot detect duplicates, so it does not respond. Refusing a possible duplicate would be wrong, because the original may have been
-/// applied. Event loop only.</summary>
+/// <summary>
+/// Accepts each forwarded command at most once, even if the transport delivers it twice. A forwarded command carries a
+/// term, and only the leader of that term accepts the command. The node remembers the commands of its last few terms as
+/// leader, but not across restarts. If the node no longer remembers a command's term, it cannot detect duplicates, so
+/// it does not respond. Refusing a possible duplicate would be wrong, because the original may have been applied. Event
+/// loop only.
+/// </summary>
 internal sealed class ForwardDeduplicator
 {
-    /// <summary>How many recent ids to remember per sender. Commands may arrive out of order, but a late command is always well within this window of
-    /// ids.</summary>
+    /// <summary>
+    /// How many recent ids to remember per sender. Commands may arrive out of order, but a late command is always well
+    /// within this window of ids.
+    /// </summary>
     private const int WindowIds = 1 << 16;
 
-    /// <summary>A node remembers command ids for this many of its most recent terms as leader. A command that was forwarded in an older term gets no response
-    /// and times out.</summary>
+    /// <summary>
+    /// A node remembers command ids for this many of its most recent terms as leader. A command that was forwarded in
+    /// an older term gets no response and times out.
+    /// </summary>
     private const int MaxTerms = 4;
 
-    /// <summary>The maximum number of senders to remember across all terms. A restarted member counts as a new sender. Remembering one sender takes 8 KiB of
-    /// memory.</summary>
-    /// <remarks>The sender that has been idle for longest is forgotten first. A sender with a pending write never counts as idle, because it keeps asking the
-    /// leader for the response.</remarks>
+    /// <summary>
+    /// The maximum number of senders to remember across all terms. A restarted member counts as a new sender.
+    /// Remembering one sender takes 8 KiB of memory.
+    /// </summary>
+    /// <remarks>
+    /// The sender that has been idle for longest is forgotten first. A sender with a pending write never counts as
+    /// idle, because it keeps asking the leader for the response.
+    /// </remarks>
     public const int MaxSenders = 128;
 
     private readonly List<long> _terms = [];
@@ -53,7 +64,9 @@ internal sealed class ForwardDeduplicator
         _terms.Add(term);
     }
 
-    /// <summary>True if this node still remembers the commands that it received as the leader of the given term.</summary>
+    /// <summary>
+    /// True if this node still remembers the commands that it received as the leader of the given term.
+    /// </summary>
     public bool Remembers(long term) => _terms.Contains(term);
 
     /// <summary>Checks whether a forwarded command has arrived before, and records its id.</summary>
@@ -89,7 +102,10 @@ internal sealed class ForwardDeduplicator
         return sender;
     }
 
-    /// <summary>A bitmap of the recent request ids from one member. After a member restarts, its request ids are tracked in a new bitmap.</summary>
+    /// <summary>
+    /// A bitmap of the recent request ids from one member. After a member restarts, its request ids are tracked in a
+    /// new bitmap.
+    /// </summary>
     private sealed class SeenRequestIdWindow(long term, NodeId from, ulong run)
     {
         private readonly ulong[] _seen = new ulong[WindowIds / 64];

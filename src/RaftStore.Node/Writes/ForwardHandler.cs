@@ -5,11 +5,18 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>The leader's side of forwarding. Accepts each write from another member once, and only if this node leads in the write's term. Other writes are
-/// refused. Event loop only.</summary>
+/// <summary>
+/// The leader's side of forwarding. Accepts each write from another member once, and only if this node leads in the
+/// write's term. Other writes are refused. Event loop only.
+/// </summary>
 /// <param name="responder">Sends the refusals.</param>
 /// <param name="accept">Receives the writes to propose.</param>
-internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter> pool, ForwardResponder responder, Action<WriteWaiter> accept)
+internal sealed class ForwardHandler(
+    LoopContext context,
+    WaiterPool<WriteWaiter> pool,
+    ForwardResponder responder,
+    Action<WriteWaiter> accept
+)
 {
     private readonly ForwardDeduplicator _deduplicator = new();
 
@@ -17,13 +24,14 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
     public int RememberedSenders => _deduplicator.SenderCount;
 
     /// <summary>The outcome to report to the member that forwarded a write.</summary>
-    public static ForwardOutcome OutcomeOf(WriteOutcome outcome) => outcome.Certainty switch
-    {
-        WriteCertainty.Applied => ForwardOutcome.Applied,
-        WriteCertainty.Unknown => ForwardOutcome.Unknown,
-        WriteCertainty.NotApplied => OutcomeOf(outcome.Reason),
-        _ => throw new NotSupportedException($"Unknown certainty {outcome.Certainty}."),
-    };
+    public static ForwardOutcome OutcomeOf(WriteOutcome outcome) =>
+        outcome.Certainty switch
+        {
+            WriteCertainty.Applied => ForwardOutcome.Applied,
+            WriteCertainty.Unknown => ForwardOutcome.Unknown,
+            WriteCertainty.NotApplied => OutcomeOf(outcome.Reason),
+            _ => throw new NotSupportedException($"Unknown certainty {outcome.Certainty}."),
+        };
 
     /// <summary>Starts accepting commands for a term in which this node has become leader.</summary>
     public void Lead(long term) => _deduplicator.Lead(term);
@@ -37,7 +45,8 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         bool isAdmitted = input.Refusal == RefusalReason.None;
         foreach (ForwardedCommand command in request.Commands)
         {
-            bool isNew = isMember && _deduplicator.Check(request.Term, request.From, command.Id) == DeduplicationResult.New;
+            bool isNew =
+                isMember && _deduplicator.Check(request.Term, request.From, command.Id) == DeduplicationResult.New;
             if (isNew && isAdmitted && leadsTerm)
             {
                 accept(RentFor(request, command));
@@ -48,7 +57,11 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
             if (isNew)
             {
                 // The command can safely be refused, because this is its first copy and any later copy will be dropped.
-                responder.Add(request.From, command.Id, leadsTerm ? OutcomeOf(input.Refusal) : ForwardOutcome.NotLeader);
+                responder.Add(
+                    request.From,
+                    command.Id,
+                    leadsTerm ? OutcomeOf(input.Refusal) : ForwardOutcome.NotLeader
+                );
             }
         }
     }
@@ -65,12 +78,17 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         {
             if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))
             {
-                // The outcome is unknown, because this node no longer remembers the commands of the queried term (for example, after a restart).
+                // The outcome is unknown, because this node no longer remembers the commands of the queried term (for
+                // example, after a restart).
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
-            else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == DeduplicationResult.New)
+            else if (
+                responder.Find(query.From, id) is null
+                && _deduplicator.Check(query.Term, query.From, id) == DeduplicationResult.New
+            )
             {
-                // The forwarded command never reached this node. If a copy of the command arrives later, it is rejected.
+                // The forwarded command never reached this node. If a copy of the command arrives later, it is
+                // rejected.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.NotLeader, default));
             }
         }
@@ -78,14 +96,15 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         responder.Resend(query);
     }
 
-    private static ForwardOutcome OutcomeOf(RefusalReason reason) => reason switch
-    {
-        RefusalReason.Overloaded => ForwardOutcome.Overloaded,
-        RefusalReason.DiskFull => ForwardOutcome.DiskFull,
-        RefusalReason.LowOnMemory => ForwardOutcome.LowOnMemory,
-        RefusalReason.ShuttingDown => ForwardOutcome.ShuttingDown,
-        _ => ForwardOutcome.NotLeader,
-    };
+    private static ForwardOutcome OutcomeOf(RefusalReason reason) =>
+        reason switch
+        {
+            RefusalReason.Overloaded => ForwardOutcome.Overloaded,
+            RefusalReason.DiskFull => ForwardOutcome.DiskFull,
+            RefusalReason.LowOnMemory => ForwardOutcome.LowOnMemory,
+            RefusalReason.ShuttingDown => ForwardOutcome.ShuttingDown,
+            _ => ForwardOutcome.NotLeader,
+        };
 
     private void Release(ForwardedCommand command, bool isAdmitted)
     {
@@ -105,7 +124,10 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         write.OriginId = command.Id;
         write.RecordsOrigin = command.RecordsOrigin;
         write.DeadlineMs = context.NowMs + command.TimeoutMs;
-        write.Trace = request.Traces is { } traces && traces.TryGetValue(command.Id, out ActivityContext parent) ? context.ContinueTrace(parent) : null;
+        write.Trace =
+            request.Traces is { } traces && traces.TryGetValue(command.Id, out ActivityContext parent)
+                ? context.ContinueTrace(parent)
+                : null;
         return write;
     }
 }

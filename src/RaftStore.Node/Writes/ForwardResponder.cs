@@ -5,12 +5,16 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Collects responses to other members' writes during an iteration, and sends them in as few frames as possible. If a response is lost, the member
-/// asks for it again. Event loop only.</summary>
+/// <summary>
+/// Collects responses to other members' writes during an iteration, and sends them in as few frames as possible. If a
+/// response is lost, the member asks for it again. Event loop only.
+/// </summary>
 internal sealed class ForwardResponder(LoopContext context)
 {
-    /// <summary>The maximum bytes to encode in one iteration. Even small forwarded commands can have results that add up to gigabytes. Encoding all results at
-    /// once would delay heartbeats and overflow the send queue.</summary>
+    /// <summary>
+    /// The maximum bytes to encode in one iteration. Even small forwarded commands can have results that add up to
+    /// gigabytes. Encoding all results at once would delay heartbeats and overflow the send queue.
+    /// </summary>
     private const int MaxBytesPerIteration = 64 << 20;
 
     private readonly List<PeerResponseBatch> _peers = [];
@@ -44,9 +48,11 @@ internal sealed class ForwardResponder(LoopContext context)
     /// <summary>Caches a response without sending it, for a later query.</summary>
     public void Remember(NodeId to, in ForwardedResult response) => PeerOf(to).Recent.Add(response);
 
-    /// <summary>Resends the cached responses that a member has requested. The responses use the control channel, because the bulk channel may be broken or
-    /// full. A response with an unknown outcome is sent on the bulk channel, so that it cannot overtake the original response if that is merely
-    /// delayed.</summary>
+    /// <summary>
+    /// Resends the cached responses that a member has requested. The responses use the control channel, because the
+    /// bulk channel may be broken or full. A response with an unknown outcome is sent on the bulk channel, so that it
+    /// cannot overtake the original response if that is merely delayed.
+    /// </summary>
     public void Resend(ForwardStatusRequest query)
     {
         ForwardResponseCache recent = PeerOf(query.From).Recent;
@@ -89,7 +95,13 @@ internal sealed class ForwardResponder(LoopContext context)
     {
         long appliedIndex = context.Core.AppliedIndex;
         FrameEnvelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
-        if (context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex)))
+        if (
+            context.Outbox.Send(
+                to,
+                channel,
+                ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex)
+            )
+        )
         {
             context.Outbox.CommitSent(to, appliedIndex);
         }

@@ -3,21 +3,30 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Caches the latest responses to one member's forwarded writes, so that lost responses can be resent. Event loop only.</summary>
+/// <summary>
+/// Caches the latest responses to one member's forwarded writes, so that lost responses can be resent. Event loop only.
+/// </summary>
 internal sealed class ForwardResponseCache
 {
-    /// <summary>How many responses are kept. A member numbers its writes consecutively, so the cache holds the responses to its latest 4,096 writes. At 10,000
-    /// writes per second, a response stays cached for 0.4 s. By default, a member asks for a missing response after 0.2 s.</summary>
+    /// <summary>
+    /// How many responses are kept. A member numbers its writes consecutively, so the cache holds the responses to its
+    /// latest 4,096 writes. At 10,000 writes per second, a response stays cached for 0.4 s. By default, a member asks
+    /// for a missing response after 0.2 s.
+    /// </summary>
     public const int MaxResponses = 4096;
 
-    /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If an uncached response is
-    /// lost, the write's outcome is reported as unknown.</summary>
+    /// <summary>
+    /// The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached.
+    /// If an uncached response is lost, the write's outcome is reported as unknown.
+    /// </summary>
     public const int MaxResponseBytes = 2 << 10;
 
-    // Results are encoded into reused buffers. As objects, they would live long enough to fill the oldest generation with garbage.
+    // Results are encoded into reused buffers. As objects, they would live long enough to fill the oldest generation
+    // with garbage.
     private readonly CachedResponse[] _responses = new CachedResponse[MaxResponses];
 
-    public ForwardResponseCache() => Array.Fill(_responses, new CachedResponse(ulong.MaxValue, ForwardOutcome.Unknown, Length: 0, Buffer: []));
+    public ForwardResponseCache() =>
+        Array.Fill(_responses, new CachedResponse(ulong.MaxValue, ForwardOutcome.Unknown, Length: 0, Buffer: []));
 
     public void Add(in ForwardedResult response)
     {
@@ -28,7 +37,11 @@ internal sealed class ForwardResponseCache
         }
 
         int length = ForwardCodec.BytesOf(response);
-        slot = slot with { Id = response.Id, Outcome = length <= MaxResponseBytes ? response.Outcome : ForwardOutcome.Unknown };
+        slot = slot with
+        {
+            Id = response.Id,
+            Outcome = length <= MaxResponseBytes ? response.Outcome : ForwardOutcome.Unknown,
+        };
         if (slot.Outcome == ForwardOutcome.Applied)
         {
             length -= ForwardCodec.ResultHeaderBytes;
@@ -39,7 +52,9 @@ internal sealed class ForwardResponseCache
         }
     }
 
-    /// <summary>Finds the cached response to a forwarded write. Call this only for a write that the leader has received.</summary>
+    /// <summary>
+    /// Finds the cached response to a forwarded write. Call this only for a write that the leader has received.
+    /// </summary>
     /// <returns>Null while the write is pending.</returns>
     public ForwardedResult? Find(ulong id)
     {
@@ -47,7 +62,9 @@ internal sealed class ForwardResponseCache
         if (held.Id == id)
         {
             return held.Outcome != ForwardOutcome.Applied ? new ForwardedResult(id, held.Outcome, default)
-                : KvResult.TryRead(held.Buffer.AsSpan(0, held.Length), out KvResult result) ? new ForwardedResult(id, held.Outcome, result) : Unknown(id);
+                : KvResult.TryRead(held.Buffer.AsSpan(0, held.Length), out KvResult result)
+                    ? new ForwardedResult(id, held.Outcome, result)
+                : Unknown(id);
         }
 
         // If a later write's response has overwritten the requested response, report the outcome as unknown.

@@ -7,16 +7,30 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Forwards writes to the leader, many per frame, and tracks them until the leader's response or this node's log tells their outcome. A write is sent
-/// again only if it was certainly not applied. Event loop only.</summary>
-/// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
-internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless, WaiterList<WriteWaiter> waiting, CompleteWriteCallback finish)
+/// <summary>
+/// Forwards writes to the leader, many per frame, and tracks them until the leader's response or this node's log tells
+/// their outcome. A write is sent again only if it was certainly not applied. Event loop only.
+/// </summary>
+/// <remarks>
+/// The caller gets its result once this node has applied the write too, so that a stale read on this node sees the
+/// write.
+/// </remarks>
+internal sealed class Forwarder(
+    LoopContext context,
+    LeaderlessTimer leaderless,
+    WaiterList<WriteWaiter> waiting,
+    CompleteWriteCallback finish
+)
 {
-    /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is in contact with the new leader responds within
-    /// one or two heartbeat intervals.</summary>
+    /// <summary>
+    /// How many heartbeat intervals to wait for responses from a former leader. A former leader that is in contact with
+    /// the new leader responds within one or two heartbeat intervals.
+    /// </summary>
     private const int LateHeartbeats = 5;
 
-    /// <summary>A response is overdue after this many heartbeat intervals. Most responses arrive within one heartbeat interval.</summary>
+    /// <summary>
+    /// A response is overdue after this many heartbeat intervals. Most responses arrive within one heartbeat interval.
+    /// </summary>
     private const int OverdueHeartbeats = 2;
 
     private readonly PendingWriteTable _pending = new();
@@ -30,7 +44,9 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
 
     private long OverdueMs => (long)OverdueHeartbeats * context.Options.Raft.HeartbeatIntervalMs;
 
-    /// <summary>The number of forwarded writes that are waiting for the leader's response, or to be applied on this node.</summary>
+    /// <summary>
+    /// The number of forwarded writes that are waiting for the leader's response, or to be applied on this node.
+    /// </summary>
     public int Count => _pending.Count + _committed.Count;
 
     /// <summary>Forwards all waiting writes if there is a leader.</summary>
@@ -57,12 +73,16 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         context.Core.LearnCommit(response, response.AppliedIndex);
         foreach (ForwardedResult result in response.Results)
         {
-            if (_pending.Find((long)result.Id) is WriteWaiter write && write.ForwardedTo == response.From
-                && !(write.RecordsOrigin && result.Outcome == ForwardOutcome.Unknown))
+            if (
+                _pending.Find((long)result.Id) is WriteWaiter write
+                && write.ForwardedTo == response.From
+                && !(write.RecordsOrigin && result.Outcome == ForwardOutcome.Unknown)
+            )
             {
                 if (IsOverdue(write))
                 {
-                    // Ask for the remaining overdue responses at once. One query holds a limited number of ids, so the last query may not have listed them all.
+                    // Ask for the remaining overdue responses at once. One query holds a limited number of ids, so the
+                    // last query may not have listed them all.
                     _nextQueryMs = context.NowMs;
                 }
 
@@ -74,7 +94,9 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         FinishApplied();
     }
 
-    /// <summary>Takes a write's result from this node's own state machine, unless the leader's response came first.</summary>
+    /// <summary>
+    /// Takes a write's result from this node's own state machine, unless the leader's response came first.
+    /// </summary>
     public void EntryApplied(in Entry entry, in KvResult result)
     {
         if (_pending.Find(unchecked((long)entry.Origin.Id)) is not WriteWaiter write || write.Term != entry.Id.Term)
@@ -85,13 +107,17 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         write.RecordsOrigin = false;
         if (context.Divergence is null)
         {
-            // Use the local result only if this node is not quarantined. A quarantined node may compute a wrong result, so it waits for the leader's response.
+            // Use the local result only if this node is not quarantined. A quarantined node may compute a wrong result,
+            // so it waits for the leader's response.
             _pending.Remove(write);
             Commit(write, result.LimitTo(KvResult.MaxBytes), entry.Id.Index);
         }
     }
 
-    /// <summary>Called when the first entry of <paramref name="term"/> is applied. Retries writes of earlier terms that did not commit.</summary>
+    /// <summary>
+    /// Called when the first entry of <paramref name="term"/> is applied. Retries writes of earlier terms that did not
+    /// commit.
+    /// </summary>
     public void TermBegan(long term)
     {
         foreach (WriteWaiter write in Take(write => write.RecordsOrigin && write.Term < term))
@@ -101,8 +127,10 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    /// <summary>Stops expecting the log to reveal the outcomes of the pending writes. An installed snapshot may cover the entries of forwarded writes, so this
-    /// node may never apply those entries.</summary>
+    /// <summary>
+    /// Stops expecting the log to reveal the outcomes of the pending writes. An installed snapshot may cover the
+    /// entries of forwarded writes, so this node may never apply those entries.
+    /// </summary>
     public void SnapshotInstalled()
     {
         for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
@@ -123,12 +151,14 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
         else if (change.Channel == PeerChannel.Bulk)
         {
-            // When the connection is lost, the leader's responses in flight are lost too. The writes may have been applied, or may still be applied later.
+            // When the connection is lost, the leader's responses in flight are lost too. The writes may have been
+            // applied, or may still be applied later.
             GiveUp(write => write.ForwardedTo == change.Peer && !write.RecordsOrigin);
         }
     }
 
-    private void GiveUp(Func<WriteWaiter, bool> isLost) => Take(isLost).ForEach(write => finish(write, Unknown(RefusalReason.TimedOut)));
+    private void GiveUp(Func<WriteWaiter, bool> isLost) =>
+        Take(isLost).ForEach(write => finish(write, Unknown(RefusalReason.TimedOut)));
 
     /// <summary>Removes the matching writes from the pending writes, and returns them.</summary>
     private List<WriteWaiter> Take(Func<WriteWaiter, bool> matches)
@@ -191,8 +221,9 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    // A former leader that is hung or partitioned does not respond, so only the log can reveal the outcomes of the writes that it received. If the log cannot
-    // reveal a write's outcome, fail the write before its deadline. Also fail the pending writes if there has been no leader for too long.
+    // A former leader that is hung or partitioned does not respond, so only the log can reveal the outcomes of the
+    // writes that it received. If the log cannot reveal a write's outcome, fail the write before its deadline. Also
+    // fail the pending writes if there has been no leader for too long.
     private void GiveUpFormerLeaders()
     {
         if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)
@@ -202,12 +233,15 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
 
         if (_pending.First is WriteWaiter oldest && _followed != (oldest.ForwardedTo, oldest.Term))
         {
-            GiveUp(write => _followed != (write.ForwardedTo, write.Term) && (!write.RecordsOrigin || (leaderless.HasExpired && !write.WaitsForLeader)));
+            GiveUp(write =>
+                _followed != (write.ForwardedTo, write.Term)
+                && (!write.RecordsOrigin || (leaderless.HasExpired && !write.WaitsForLeader))
+            );
         }
     }
 
-    // Responses can be lost when a connection is replaced, and the leader may not notice. Querying too early is harmless, because the leader ignores queries
-    // about writes that are still in progress.
+    // Responses can be lost when a connection is replaced, and the leader may not notice. Querying too early is
+    // harmless, because the leader ignores queries about writes that are still in progress.
     private void QueryOverdue()
     {
         if (context.NowMs < _nextQueryMs || _pending.First is not { } oldest || !IsOverdue(oldest))
@@ -216,8 +250,11 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
 
         List<ulong> ids = [];
-        for (WriteWaiter? write = oldest; write is not null && IsOverdue(write)
-            && ids.Count < ForwardStatusRequest.MaxIds; write = WaiterList<WriteWaiter>.After(write))
+        for (
+            WriteWaiter? write = oldest;
+            write is not null && IsOverdue(write) && ids.Count < ForwardStatusRequest.MaxIds;
+            write = WaiterList<WriteWaiter>.After(write)
+        )
         {
             if (_followed == (write.ForwardedTo, write.Term))
             {
@@ -243,7 +280,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         bool recordsOrigin = context.Options.RecordsOrigins;
         for (WriteWaiter? write = waiting.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
         {
-            int longer = bytes + ForwardCodec.BytesOf(write.Command) + (write.Trace is null ? 0 : ForwardCodec.TraceBytes);
+            int longer =
+                bytes + ForwardCodec.BytesOf(write.Command) + (write.Trace is null ? 0 : ForwardCodec.TraceBytes);
             if (_frame.Count > 0 && longer > ForwardCodec.FrameBytes)
             {
                 break;
@@ -256,7 +294,14 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
             }
 
             bytes = longer;
-            _frame.Add(new ForwardedCommand(Id: 0, (uint)Math.Clamp(write.DeadlineMs - context.NowMs, 1, int.MaxValue), write.Command, recordsOrigin));
+            _frame.Add(
+                new ForwardedCommand(
+                    Id: 0,
+                    (uint)Math.Clamp(write.DeadlineMs - context.NowMs, 1, int.MaxValue),
+                    write.Command,
+                    recordsOrigin
+                )
+            );
         }
 
         ulong firstId = context.Ids.Next(_frame.Count);
@@ -266,7 +311,11 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
 
         FrameEnvelope envelope = context.Outbox.EnvelopeFor(context.Core, leader);
-        PeerFrame frame = ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(_frame), CollectionsMarshal.AsSpan(_traces));
+        PeerFrame frame = ForwardCodec.Encode(
+            envelope,
+            CollectionsMarshal.AsSpan(_frame),
+            CollectionsMarshal.AsSpan(_traces)
+        );
         if (!context.Outbox.Send(leader, PeerChannel.Bulk, frame))
         {
             return false;
@@ -296,7 +345,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
                 Commit(write, result.Result, appliedIndex);
                 break;
             case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
-                // The write was certainly not applied. Retry the write at once if there is a new leader, or after a delay if the leader is the same.
+                // The write was certainly not applied. Retry the write at once if there is a new leader, or after a
+                // delay if the leader is the same.
                 _retryDelay.Begin(write.ForwardedTo, write.Term, context.NowMs);
                 Retry(write);
                 break;

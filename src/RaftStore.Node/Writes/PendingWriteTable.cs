@@ -2,8 +2,10 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Pending writes, indexed by a key (an entry's index or a request's id) and kept in order of arrival. Two writes can have the same log index as their
-/// key, if one write's entry has overwritten the other's. Event loop only.</summary>
+/// <summary>
+/// Pending writes, indexed by a key (an entry's index or a request's id) and kept in order of arrival. Two writes can
+/// have the same log index as their key, if one write's entry has overwritten the other's. Event loop only.
+/// </summary>
 internal sealed class PendingWriteTable
 {
     private const int MinSlots = 1024;

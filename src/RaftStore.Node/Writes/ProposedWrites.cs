@@ -3,7 +3,10 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Tracks writes whose entries are in this node's log, until they are visible and their callers have a response. Event loop only.</summary>
+/// <summary>
+/// Tracks writes whose entries are in this node's log, until they are visible and their callers have a response. Event
+/// loop only.
+/// </summary>
 /// <param name="retry">Retries a local write that was certainly not applied.</param>
 /// <param name="finish">Completes a write that has already been removed from all waiter lists.</param>
 internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, CompleteWriteCallback finish)
@@ -16,14 +19,20 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
 
     public int Count => _inLog.Count + _applied.Count;
 
-    /// <summary>Adds a proposed write. The given index and <see cref="WriteWaiter.Term"/> together identify the write's log entry.</summary>
+    /// <summary>
+    /// Adds a proposed write. The given index and <see cref="WriteWaiter.Term"/> together identify the write's log
+    /// entry.
+    /// </summary>
     public void Add(long index, WriteWaiter write)
     {
         write.Stage = WriteStage.Proposed;
         _inLog.Add(index, write);
     }
 
-    /// <summary>Records an applied entry. The writes that wait for this entry are completed later, when <see cref="StatePublished"/> is called.</summary>
+    /// <summary>
+    /// Records an applied entry. The writes that wait for this entry are completed later, when
+    /// <see cref="StatePublished"/> is called.
+    /// </summary>
     public void EntryApplied(EntryId entry, in KvResult result)
     {
         if (_inLog.Count == 0)
@@ -40,8 +49,10 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         }
     }
 
-    /// <summary>Called when the first entry of <paramref name="term"/> is applied. Ends the pending writes of earlier terms, because their entries can no
-    /// longer commit at any index.</summary>
+    /// <summary>
+    /// Called when the first entry of <paramref name="term"/> is applied. Ends the pending writes of earlier terms,
+    /// because their entries can no longer commit at any index.
+    /// </summary>
     public void TermBegan(long term)
     {
         while (_inLog.First is WriteWaiter write && write.Term < term)
@@ -58,7 +69,10 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     {
         foreach (WriteWaiter write in _applied)
         {
-            bool mayRetry = write.IsLocal && write.Outcome.Certainty == WriteCertainty.NotApplied && write.DeadlineMs > context.NowMs;
+            bool mayRetry =
+                write.IsLocal
+                && write.Outcome.Certainty == WriteCertainty.NotApplied
+                && write.DeadlineMs > context.NowMs;
             if (mayRetry)
             {
                 retry(write);
@@ -72,12 +86,14 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         _applied.Clear();
     }
 
-    /// <summary>Handles a snapshot that replaced the log up to <paramref name="index"/>. Pending writes whose entries the snapshot replaced end with an unknown
-    /// outcome.</summary>
+    /// <summary>
+    /// Handles a snapshot that replaced the log up to <paramref name="index"/>. Pending writes whose entries the
+    /// snapshot replaced end with an unknown outcome.
+    /// </summary>
     public void SnapshotInstalled(long index)
     {
         StatePublished();
-        for (WriteWaiter? write = _inLog.First; write is not null;)
+        for (WriteWaiter? write = _inLog.First; write is not null; )
         {
             WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
             if (write.Key <= index)
@@ -112,16 +128,20 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     {
         if (write.Term != entry.Term)
         {
-            // An entry of another term is committed at this index, so the write's entry can never commit (State Machine Safety, thesis §3.6.3).
+            // An entry of another term is committed at this index, so the write's entry can never commit (State Machine
+            // Safety, thesis §3.6.3).
             return new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
         }
 
-        // A quarantined node reports the outcome as unknown: the write was applied, but this node may have computed a wrong result.
+        // A quarantined node reports the outcome as unknown: the write was applied, but this node may have computed a
+        // wrong result.
         return context.Divergence is null
             ? new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.LimitTo(KvResult.MaxBytes))
             : new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default);
     }
 }
 
-/// <summary>Completes a write that is no longer in any list, for its local caller or for the member that forwarded it.</summary>
+/// <summary>
+/// Completes a write that is no longer in any list, for its local caller or for the member that forwarded it.
+/// </summary>
 internal delegate void CompleteWriteCallback(WriteWaiter write, WriteOutcome outcome);

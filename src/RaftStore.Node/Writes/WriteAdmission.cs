@@ -3,8 +3,10 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Admission control on the leader: a write is proposed only if it fits in memory, on this node's disk, and on the disks of a majority. Event loop
-/// only.</summary>
+/// <summary>
+/// Admission control on the leader: a write is proposed only if it fits in memory, on this node's disk, and on the
+/// disks of a majority. Event loop only.
+/// </summary>
 internal sealed class WriteAdmission(LoopContext context, LogState log)
 {
     private long _bytesLeft;
@@ -14,25 +16,32 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <summary>Starts a new proposal.</summary>
     public void Begin()
     {
-        // Limit the unwritten bytes as well as the unapplied bytes. Entries commit once a majority has them, so a leader with a slow disk can apply entries
-        // that it has not written yet. PendingBytes is halved because it counts each large log record at twice its size.
-        _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
+        // Limit the unwritten bytes as well as the unapplied bytes. Entries commit once a majority has them, so a
+        // leader with a slow disk can apply entries that it has not written yet. PendingBytes is halved because it
+        // counts each large log record at twice its size.
+        _bytesLeft =
+            context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;
     }
 
     /// <summary>Reserves capacity for one more write.</summary>
-    /// <returns><see cref="RefusalReason.None"/> if the write is admitted, null if it must wait for the disk, or else the reason for refusing it.</returns>
+    /// <returns>
+    /// <see cref="RefusalReason.None"/> if the write is admitted, null if it must wait for the disk, or else the reason
+    /// for refusing it.
+    /// </returns>
     public RefusalReason? TryAdmit(WriteWaiter write)
     {
-        // Commands that free space are accepted even if memory or disk space is low: deletions, compactions, and settings that shorten the history.
+        // Commands that free space are accepted even if memory or disk space is low: deletions, compactions, and
+        // settings that shorten the history.
         bool freesSpace = !KvCommand.MayGrow(write.Command.Span);
         if (context.IsLowOnMemory && !freesSpace)
         {
             return RefusalReason.LowOnMemory;
         }
 
-        long bytes = write.Command.Length + EntryBatch.EntryHeaderBytes + (write.RecordsOrigin ? EntryOrigin.LengthBytes : 0);
+        long bytes =
+            write.Command.Length + EntryBatch.EntryHeaderBytes + (write.RecordsOrigin ? EntryOrigin.LengthBytes : 0);
         if (bytes > _bytesLeft && (context.Core.UnappliedBytes > 0 || !log.IsIdle || !_isFirst))
         {
             return RefusalReason.Overloaded;
@@ -49,11 +58,16 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
-            // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write as Overloaded rather than NoLeader, because
-            // NoLeader would make the follower retry too soon.
-            bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority
+            // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write as
+            // Overloaded rather than NoLeader, because NoLeader would make the follower retry too soon.
+            bool transfersLeadership =
+                !freesSpace
+                && !log.HasSpace
+                && context.Core.HasCapacityOnMajority
                 && !context.Core.Configuration.IsSoleVoter(context.Self);
-            return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
+            return !transfersLeadership ? RefusalReason.DiskFull
+                : write.IsLocal ? RefusalReason.NoLeader
+                : RefusalReason.Overloaded;
         }
 
         if (!fits)

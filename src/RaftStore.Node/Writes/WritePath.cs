@@ -4,8 +4,11 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>The write path: proposes writes if this node leads, and otherwise forwards them to the leader. Without a leader, writes wait until their deadline
-/// or until the <see cref="LeaderlessTimer"/> expires. A write is retried only if it was certainly not applied. Event loop only.</summary>
+/// <summary>
+/// The write path: proposes writes if this node leads, and otherwise forwards them to the leader. Without a leader,
+/// writes wait until their deadline or until the <see cref="LeaderlessTimer"/> expires. A write is retried only if it
+/// was certainly not applied. Event loop only.
+/// </summary>
 internal sealed class WritePath : LoopComponent
 {
     private readonly LoopContext _context;
@@ -26,7 +29,13 @@ internal sealed class WritePath : LoopComponent
     private EntryOrigin[] _origins = new EntryOrigin[64];
     private long _appliedTerm;
 
-    public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
+    public WritePath(
+        LoopContext context,
+        LogState log,
+        LeaderlessTimer leaderless,
+        WaiterPool<WriteWaiter> pool,
+        Func<long> microseconds
+    )
     {
         _context = context;
         _admission = new WriteAdmission(context, log);
@@ -35,7 +44,9 @@ internal sealed class WritePath : LoopComponent
         _forwardHandler = new ForwardHandler(context, pool, _responder, AddForwarded);
         _tracer = new WriteTracer(context);
         _forwarder = new Forwarder(context, leaderless, _waiting, Finish);
-        _commitTimer = context.Options.Observer is { } observer ? new CommitTimer(context.Core, observer, microseconds) : null;
+        _commitTimer = context.Options.Observer is { } observer
+            ? new CommitTimer(context.Core, observer, microseconds)
+            : null;
         _proposed = new ProposedWrites(context, Retry, Finish);
     }
 
@@ -73,7 +84,11 @@ internal sealed class WritePath : LoopComponent
 
         if (_leaderless.HasExpired && !write.WaitsForLeader)
         {
-            Finish(write, WriteCertainty.NotApplied, _context.Core.Leader.IsNone ? RefusalReason.NoLeader : RefusalReason.TimedOut);
+            Finish(
+                write,
+                WriteCertainty.NotApplied,
+                _context.Core.Leader.IsNone ? RefusalReason.NoLeader : RefusalReason.TimedOut
+            );
             return;
         }
 
@@ -149,7 +164,8 @@ internal sealed class WritePath : LoopComponent
     {
         if (entry.Id.Term > _appliedTerm)
         {
-            // Terms never decrease within a log. Once an entry of a new term is applied, the pending writes of earlier terms can no longer commit.
+            // Terms never decrease within a log. Once an entry of a new term is applied, the pending writes of earlier
+            // terms can no longer commit.
             _appliedTerm = entry.Id.Term;
             _proposed.TermBegan(_appliedTerm);
             _forwarder.TermBegan(_appliedTerm);
@@ -165,8 +181,10 @@ internal sealed class WritePath : LoopComponent
     /// <inheritdoc cref="ProposedWrites.StatePublished"/>
     public void StatePublished() => _proposed.StatePublished();
 
-    /// <summary>Handles an installed snapshot that covers the log up to <paramref name="index"/>. This node skips the covered entries instead of applying
-    /// them.</summary>
+    /// <summary>
+    /// Handles an installed snapshot that covers the log up to <paramref name="index"/>. This node skips the covered
+    /// entries instead of applying them.
+    /// </summary>
     public void SnapshotInstalled(long index)
     {
         _proposed.SnapshotInstalled(index);
@@ -211,7 +229,7 @@ internal sealed class WritePath : LoopComponent
             _origins[i] = write.RecordsOrigin ? new EntryOrigin(write.Origin, write.OriginId) : default;
         }
 
-        for (int first = 0; first < _candidates.Count;)
+        for (int first = 0; first < _candidates.Count; )
         {
             int count = CountForOneProposal(first);
             ProposeResult result = _context.Core.Propose(_payloads.AsSpan(first, count), _origins.AsSpan(first, count));
@@ -232,7 +250,8 @@ internal sealed class WritePath : LoopComponent
         _candidates.Clear();
     }
 
-    // Start a new batch after a command that may be slow to apply. The store publishes writes and reclaims memory only at the end of a batch.
+    // Start a new batch after a command that may be slow to apply. The store publishes writes and reclaims memory only
+    // at the end of a batch.
     private int CountForOneProposal(int first)
     {
         int last = first;
@@ -244,7 +263,9 @@ internal sealed class WritePath : LoopComponent
         return last - first + 1;
     }
 
-    /// <summary>Dequeues the admitted writes, in order of arrival. Writes that must wait for the disk stay queued.</summary>
+    /// <summary>
+    /// Dequeues the admitted writes, in order of arrival. Writes that must wait for the disk stay queued.
+    /// </summary>
     private void Gather()
     {
         _admission.Begin();
@@ -262,10 +283,12 @@ internal sealed class WritePath : LoopComponent
         }
     }
 
-    /// <summary>Refuses writes from other members, because this node does not lead and a write is never forwarded twice.</summary>
+    /// <summary>
+    /// Refuses writes from other members, because this node does not lead and a write is never forwarded twice.
+    /// </summary>
     private void RefuseForwarded()
     {
-        for (WriteWaiter? write = _waiting.First; write is not null && _waitingForwarded > 0;)
+        for (WriteWaiter? write = _waiting.First; write is not null && _waitingForwarded > 0; )
         {
             WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
             if (!write.IsLocal)
@@ -339,12 +362,18 @@ internal sealed class WritePath : LoopComponent
         _waiting.Add(write);
     }
 
-    private void Finish(WriteWaiter write, WriteCertainty certainty, RefusalReason reason) => Finish(write, new WriteOutcome(certainty, reason, default));
+    private void Finish(WriteWaiter write, WriteCertainty certainty, RefusalReason reason) =>
+        Finish(write, new WriteOutcome(certainty, reason, default));
 
     /// <summary>Completes a write that has already been removed from all waiter lists.</summary>
     private void Finish(WriteWaiter write, WriteOutcome outcome)
     {
-        _context.Counters.RefusedWrites += outcome.Reason is RefusalReason.Overloaded or RefusalReason.DiskFull or RefusalReason.LowOnMemory ? 1 : 0;
+        _context.Counters.RefusedWrites += outcome.Reason
+            is RefusalReason.Overloaded
+                or RefusalReason.DiskFull
+                or RefusalReason.LowOnMemory
+            ? 1
+            : 0;
 
         // A large value may be refused while other puts still work, so it raises no alarm.
         bool isDiskFull = outcome.Reason == RefusalReason.DiskFull && write.Command.Length <= EntryBatch.SealBytes;

@@ -17,7 +17,9 @@ internal sealed class WriteTracer(LoopContext context)
         trace.Enter(RequestTrace.Quorum);
         if (trace.Stage is { } quorum)
         {
-            _uncommitted.Enqueue((entry, quorum.SetTag("raft.term", entry.Term).SetTag("raft.index", entry.Index), trace));
+            _uncommitted.Enqueue(
+                (entry, quorum.SetTag("raft.term", entry.Term).SetTag("raft.index", entry.Index), trace)
+            );
         }
 
         if (trace.Start(RequestTrace.Log) is { } log)
@@ -26,8 +28,10 @@ internal sealed class WriteTracer(LoopContext context)
         }
     }
 
-    /// <summary>Ends the spans of the entries that are now durable or committed. Entries from an earlier term are no longer traced, because a later leader may
-    /// have overwritten them.</summary>
+    /// <summary>
+    /// Ends the spans of the entries that are now durable or committed. Entries from an earlier term are no longer
+    /// traced, because a later leader may have overwritten them.
+    /// </summary>
     public void Advance()
     {
         RaftNode core = context.Core;
@@ -44,7 +48,10 @@ internal sealed class WriteTracer(LoopContext context)
             }
         }
 
-        while (_uncommitted.TryPeek(out var quorum) && (quorum.Entry.Term != core.Term || quorum.Entry.Index <= core.CommitIndex))
+        while (
+            _uncommitted.TryPeek(out var quorum)
+            && (quorum.Entry.Term != core.Term || quorum.Entry.Index <= core.CommitIndex)
+        )
         {
             _uncommitted.Dequeue();
             if (quorum.Entry.Term == core.Term && quorum.Trace.Stage == quorum.Span)

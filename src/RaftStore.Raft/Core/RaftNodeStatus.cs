@@ -23,16 +23,25 @@ public sealed partial class RaftNode
     /// <summary>The leader of <see cref="Term"/>; <see cref="NodeId.None"/> if it is not known.</summary>
     public NodeId Leader => _role.LeaderId;
 
-    /// <summary>True if a message from <see cref="Leader"/> arrived within the minimum election timeout, or if this node leads and has a quorum.</summary>
+    /// <summary>
+    /// True if a message from <see cref="Leader"/> arrived within the minimum election timeout, or if this node leads
+    /// and has a quorum.
+    /// </summary>
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
-    /// <summary>True if a new leader is expected at any moment, because a failover or a leadership transfer began less than the minimum election timeout ago.
-    /// An election that starts after an ordinary election timeout does not count as a failover.</summary>
+    /// <summary>
+    /// True if a new leader is expected at any moment, because a failover or a leadership transfer began less than the
+    /// minimum election timeout ago. An election that starts after an ordinary election timeout does not count as a
+    /// failover.
+    /// </summary>
     public bool ExpectsLeader => _state.NowMs < _successorDueMs;
 
-    /// <summary>The time of the next timer, in milliseconds. Until then, the caller may deliver ticks late, but before any other input. A time in the past
-    /// means that every tick counts.</summary>
-    public long DueMs => _state.Durability.StalledSinceMs >= 0 ? _state.NowMs : Math.Min(_role.DueMs, _state.RoundTrips.DueMs);
+    /// <summary>
+    /// The time of the next timer, in milliseconds. Until then, the caller may deliver ticks late, but before any other
+    /// input. A time in the past means that every tick counts.
+    /// </summary>
+    public long DueMs =>
+        _state.Durability.StalledSinceMs >= 0 ? _state.NowMs : Math.Min(_role.DueMs, _state.RoundTrips.DueMs);
 
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
     public bool IsEstablishedLeader => _role is Leader { IsEstablished: true };
@@ -40,14 +49,18 @@ public sealed partial class RaftNode
     /// <summary>The active configuration: the last one in the log, which may be uncommitted.</summary>
     public Configuration Configuration => _state.Configuration;
 
-    /// <summary>True if the given node is a member of any known configuration, and its removal is not committed.</summary>
+    /// <summary>
+    /// True if the given node is a member of any known configuration, and its removal is not committed.
+    /// </summary>
     public bool Knows(NodeId node) => _state.Knows(node);
 
     /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
     public long ConfigurationIndex => _state.ConfigurationIndex;
 
-    /// <summary>The configuration at the last applied entry, which a snapshot would record. An applied configuration is committed, so it is never rolled
-    /// back.</summary>
+    /// <summary>
+    /// The configuration at the last applied entry, which a snapshot would record. An applied configuration is
+    /// committed, so it is never rolled back.
+    /// </summary>
     public Configuration AppliedConfiguration => _state.ConfigurationAt(AppliedIndex);
 
     /// <summary>The target of this leader's leadership transfer; <see cref="NodeId.None"/> if there is none.</summary>
@@ -56,14 +69,22 @@ public sealed partial class RaftNode
     /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
     public TransferAttempt? LastTransfer => _state.LastTransfer;
 
-    /// <summary>This voter's shortest round trip to a quorum during the last few seconds; -1 if unknown. The value is in milliseconds, rounded down to a whole
-    /// tick.</summary>
+    /// <summary>
+    /// This voter's shortest round trip to a quorum during the last few seconds; -1 if unknown. The value is in
+    /// milliseconds, rounded down to a whole tick.
+    /// </summary>
     public long QuorumRoundTripMs => _state.RoundTrips.AtLeastMs;
 
-    /// <summary>How long a leader may be silent before this node gives it up, in milliseconds; at most the minimum election timeout (ADR 59).</summary>
+    /// <summary>
+    /// How long a leader may be silent before this node gives it up, in milliseconds; at most the minimum election
+    /// timeout (ADR 59).
+    /// </summary>
     public long SilenceTimeoutMs => _state.LeaderSilence.TimeoutMs;
 
-    /// <summary>How many times this node has given up a leader before its election timeout, because the leader was down or silent.</summary>
+    /// <summary>
+    /// How many times this node has given up a leader before its election timeout, because the leader was down or
+    /// silent.
+    /// </summary>
     public long LeaderFailures => _state.Evidence.Accusations;
 
     /// <summary>The last entry known to be committed.</summary>
@@ -75,10 +96,15 @@ public sealed partial class RaftNode
     /// <summary>The last entry that is durable here and has not been replaced since.</summary>
     public long DurableIndex => _state.Durability.DurableIndex;
 
-    /// <summary>True if writes are pending, and the disk has completed none of them for the maximum election timeout.</summary>
+    /// <summary>
+    /// True if writes are pending, and the disk has completed none of them for the maximum election timeout.
+    /// </summary>
     public bool IsDiskStuck => _state.IsDiskStuck;
 
-    /// <summary>True if the leader's entries have waited for seconds, and none was committed. Followers learn this from the leader.</summary>
+    /// <summary>
+    /// True if the leader's entries have waited for seconds, and none was committed. Followers learn this from the
+    /// leader.
+    /// </summary>
     public bool IsCommitStalled => _role.IsCommitStalled;
 
     /// <summary>The last entry of the log.</summary>
@@ -90,15 +116,21 @@ public sealed partial class RaftNode
     /// <summary>Bytes of entries in the log that are not applied yet.</summary>
     public long UnappliedBytes => _state.Log.UnappliedBytes;
 
-    /// <summary>True if the log holds a command that is not applied yet. This property scans the batches in memory.</summary>
+    /// <summary>
+    /// True if the log holds a command that is not applied yet. This property scans the batches in memory.
+    /// </summary>
     public bool HasUnappliedCommand =>
-        Enumerable.Range(0, Log.Count).Any(position => Log[position] is { Kind: EntryKind.Command } batch && batch.LastIndex > AppliedIndex);
+        Enumerable
+            .Range(0, Log.Count)
+            .Any(position => Log[position] is { Kind: EntryKind.Command } batch && batch.LastIndex > AppliedIndex);
 
     /// <summary>Bytes of all entries in memory: unapplied entries, and applied entries kept for followers.</summary>
     public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
 
-    /// <summary>How many messages were dropped as invalid: wrong recipient, not a member, misaligned batches, numbers out of range, or a second leader in one
-    /// term. Messages that are merely stale do not count as invalid.</summary>
+    /// <summary>
+    /// How many messages were dropped as invalid: wrong recipient, not a member, misaligned batches, numbers out of
+    /// range, or a second leader in one term. Messages that are merely stale do not count as invalid.
+    /// </summary>
     public long DroppedMessages => _state.DroppedMessages;
 
     /// <summary>The in-memory log, exposed so that simulations can check invariants between steps.</summary>
@@ -119,8 +151,10 @@ public sealed partial class RaftNode
     /// <summary>What the leader knows about each member; empty on other nodes. Each call builds a new list.</summary>
     public IReadOnlyList<MemberProgress> Progress => _role is Leader leader ? leader.DescribeProgress() : [];
 
-    /// <summary>An upper bound on how stale the applied state is at <paramref name="nowMs"/>, in milliseconds. Returns -1 if this node has never been in
-    /// contact with a leader.</summary>
+    /// <summary>
+    /// An upper bound on how stale the applied state is at <paramref name="nowMs"/>, in milliseconds. Returns -1 if
+    /// this node has never been in contact with a leader.
+    /// </summary>
     public long StalenessMs(long nowMs)
     {
         if (_role is Leader leader && leader.QuorumAgeMs(nowMs) is >= 0 and long quorumAgeMs)

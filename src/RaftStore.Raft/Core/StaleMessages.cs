@@ -12,9 +12,30 @@ internal static class StaleMessages
         Message? response = message switch
         {
             VoteRequest => new VoteResponse(state.Id, message.From, state.Term, false),
-            AppendEntries append => new AppendEntriesResponse(state.Id, message.From, state.Term, false, append.PrevLog.Index, 0, EntryId.Zero),
-            Heartbeat => new HeartbeatResponse(state.Id, message.From, state.Term, 0, state.NowMs, state.Log.AppliedIndex),
-            InstallSnapshot chunk => new InstallSnapshotResponse(state.Id, message.From, state.Term, chunk.Snapshot.LastIncluded, 0),
+            AppendEntries append => new AppendEntriesResponse(
+                state.Id,
+                message.From,
+                state.Term,
+                false,
+                append.PrevLog.Index,
+                0,
+                EntryId.Zero
+            ),
+            Heartbeat => new HeartbeatResponse(
+                state.Id,
+                message.From,
+                state.Term,
+                0,
+                state.NowMs,
+                state.Log.AppliedIndex
+            ),
+            InstallSnapshot chunk => new InstallSnapshotResponse(
+                state.Id,
+                message.From,
+                state.Term,
+                chunk.Snapshot.LastIncluded,
+                0
+            ),
             ReadIndexRequest request => new ReadIndexResponse(state.Id, message.From, state.Term, request.Id, -1),
             _ => null,
         };

@@ -1,10 +1,14 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. Entries may be truncated and replaced while a request is
-/// in progress. If entries are replaced while they are being written, the finished write must not mark their replacements as durable (an ABA
-/// problem).</summary>
-/// <remarks>Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. After a truncation, earlier write requests can no longer mark the
-/// truncated indexes as durable.</remarks>
+/// <summary>
+/// Tracks which part of the log is on disk. The disk reports which request it has finished. Entries may be truncated
+/// and replaced while a request is in progress. If entries are replaced while they are being written, the finished
+/// write must not mark their replacements as durable (an ABA problem).
+/// </summary>
+/// <remarks>
+/// Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. After a truncation, earlier write
+/// requests can no longer mark the truncated indexes as durable.
+/// </remarks>
 internal sealed class DurabilityTracker(long durableIndex)
 {
     private readonly List<PendingWrite> _outstanding = [];
@@ -25,13 +29,22 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// <summary>True if the most recently written term and vote are durable.</summary>
     public bool IsHardStateDurable => _lastCompleted >= HardStateToken.Value;
 
-    /// <summary>When the current wait for the disk began, in monotonic milliseconds; -1 if no request is outstanding.</summary>
-    public long StalledSinceMs => _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
+    /// <summary>
+    /// When the current wait for the disk began, in monotonic milliseconds; -1 if no request is outstanding.
+    /// </summary>
+    public long StalledSinceMs =>
+        _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
 
-    /// <summary>The shorter of the last two waits for the disk, in milliseconds and as exact as a tick. One slow sync does not make a slow disk.</summary>
+    /// <summary>
+    /// The shorter of the last two waits for the disk, in milliseconds and as exact as a tick. One slow sync does not
+    /// make a slow disk.
+    /// </summary>
     public long SyncMs { get; private set; }
 
-    /// <summary>Records that a request went to the disk. Once the request is done, the log on disk ends at <paramref name="lastIndex"/>.</summary>
+    /// <summary>
+    /// Records that a request went to the disk. Once the request is done, the log on disk ends at
+    /// <paramref name="lastIndex"/>.
+    /// </summary>
     public PersistToken Requested(long lastIndex, bool withHardState, long nowMs)
     {
         PersistToken token = NextToken;
@@ -45,11 +58,16 @@ internal sealed class DurabilityTracker(long durableIndex)
         return token;
     }
 
-    /// <summary>Records that a request and all earlier requests are durable. Reporting the same token twice has no effect.</summary>
+    /// <summary>
+    /// Records that a request and all earlier requests are durable. Reporting the same token twice has no effect.
+    /// </summary>
     /// <exception cref="RaftInvariantException">The token does not belong to any request.</exception>
     public void Persisted(PersistToken token, long nowMs)
     {
-        Invariant.Check(token.Value <= _lastToken, $"the disk completed request {token.Value}, but the last one made is {_lastToken}");
+        Invariant.Check(
+            token.Value <= _lastToken,
+            $"the disk completed request {token.Value}, but the last one made is {_lastToken}"
+        );
         int done = 0;
         while (done < _outstanding.Count && _outstanding[done].Token <= token.Value)
         {
@@ -69,8 +87,10 @@ internal sealed class DurabilityTracker(long durableIndex)
         _lastCompleted = Math.Max(_lastCompleted, token.Value);
     }
 
-    /// <summary>Records that entries from <paramref name="index"/> onwards were truncated. Pending writes of the truncated entries no longer advance the
-    /// durable index.</summary>
+    /// <summary>
+    /// Records that entries from <paramref name="index"/> onwards were truncated. Pending writes of the truncated
+    /// entries no longer advance the durable index.
+    /// </summary>
     public void Truncated(long index)
     {
         DurableIndex = Math.Min(DurableIndex, index - 1);

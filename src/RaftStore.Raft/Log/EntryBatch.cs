@@ -6,14 +6,18 @@ namespace RaftStore.Raft.Log;
 /// <summary>The kind of an entry. Only the state machine knows what a command means.</summary>
 public enum EntryKind : byte
 {
-    /// <summary>The entry that a leader appends at the start of its term (thesis §6.4, step 1). Its payload is empty.</summary>
+    /// <summary>
+    /// The entry that a leader appends at the start of its term (thesis §6.4, step 1). Its payload is empty.
+    /// </summary>
     NoOp = 0,
 
     /// <summary>A command for the state machine.</summary>
     Command = 1,
 
-    /// <summary>A configuration of the cluster (thesis §4.1), encoded by <see cref="ConfigurationCodec"/>. A configuration is the only entry in its
-    /// batch.</summary>
+    /// <summary>
+    /// A configuration of the cluster (thesis §4.1), encoded by <see cref="ConfigurationCodec"/>. A configuration is
+    /// the only entry in its batch.
+    /// </summary>
     Configuration = 2,
 }
 
@@ -42,9 +46,11 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
     public ReadOnlySpan<byte> Payload { get; } = payload;
 }
 
-/// <summary>An encoded run of contiguous entries of one term. The log is written, sent and verified in batches. The leader encodes a batch once, and the same
-/// bytes are used in every log, on every disk and on the wire. A batch is never split, so a log has either all of a batch's entries or none. A batch is
-/// immutable and owns its bytes.</summary>
+/// <summary>
+/// An encoded run of contiguous entries of one term. The log is written, sent and verified in batches. The leader
+/// encodes a batch once, and the same bytes are used in every log, on every disk and on the wire. A batch is never
+/// split, so a log has either all of a batch's entries or none. A batch is immutable and owns its bytes.
+/// </summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -58,8 +64,8 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
 /// 32  i64  cluster time in milliseconds, at least 0
 /// 40  the entries, each:  u32 payload length | u8 kind | payload
 /// </code>
-/// Kind 3 is a command with an <see cref="EntryOrigin"/>. The payload of a kind 3 entry is the origin's node id (u32, at least 1), then the request id (u64),
-/// then the command.
+/// Kind 3 is a command with an <see cref="EntryOrigin"/>. The payload of a kind 3 entry is the origin's node id (u32,
+/// at least 1), then the request id (u64), then the command.
 /// </remarks>
 public sealed class EntryBatch
 {
@@ -69,18 +75,24 @@ public sealed class EntryBatch
     /// <summary>Bytes before each entry's payload.</summary>
     public const int EntryHeaderBytes = 5;
 
-    /// <summary>The maximum length of a batch. A batch must be able to hold a 16 MiB value (the highest configurable limit), its key and the rest of the
-    /// command. A decoder rejects a longer batch before it allocates anything.</summary>
+    /// <summary>
+    /// The maximum length of a batch. A batch must be able to hold a 16 MiB value (the highest configurable limit), its
+    /// key and the rest of the command. A decoder rejects a longer batch before it allocates anything.
+    /// </summary>
     public const int MaxLengthBytes = (16 << 20) + (64 << 10);
 
-    /// <summary>The maximum size of a batch that a leader builds; a larger entry gets its own batch. Syncing 256 KiB to disk takes no longer than syncing a
-    /// small write.</summary>
+    /// <summary>
+    /// The maximum size of a batch that a leader builds; a larger entry gets its own batch. Syncing 256 KiB to disk
+    /// takes no longer than syncing a small write.
+    /// </summary>
     public const int SealBytes = 256 << 10;
 
     private const ushort Format = 1;
 
-    /// <summary>The kind byte that marks an encoded command as having an <see cref="EntryOrigin"/>. After decoding, a command with an origin is an ordinary
-    /// <see cref="EntryKind.Command"/>.</summary>
+    /// <summary>
+    /// The kind byte that marks an encoded command as having an <see cref="EntryOrigin"/>. After decoding, a command
+    /// with an origin is an ordinary <see cref="EntryKind.Command"/>.
+    /// </summary>
     private const EntryKind CommandWithOrigin = (EntryKind)3;
 
     private EntryBatch(ReadOnlyMemory<byte> bytes)
@@ -109,14 +121,19 @@ public sealed class EntryBatch
     /// <summary>The term of all entries in the batch.</summary>
     public long Term { get; }
 
-    /// <summary>Cluster time when the batch was sealed, in milliseconds; never less than the previous batch's time.</summary>
+    /// <summary>
+    /// Cluster time when the batch was sealed, in milliseconds; never less than the previous batch's time.
+    /// </summary>
     public long ClusterTimeMs { get; }
 
     /// <summary>The index of the last entry.</summary>
     public long LastIndex => FirstIndex + Count - 1;
 
     /// <summary>The kind of the first entry. A configuration is always the only entry in its batch.</summary>
-    public EntryKind Kind => (EntryKind)Bytes.Span[HeaderBytes + sizeof(uint)] is not CommandWithOrigin and var kind ? kind : EntryKind.Command;
+    public EntryKind Kind =>
+        (EntryKind)Bytes.Span[HeaderBytes + sizeof(uint)] is not CommandWithOrigin and var kind
+            ? kind
+            : EntryKind.Command;
 
     /// <summary>The index and term of the last entry.</summary>
     public EntryId Last => new(LastIndex, Term);
@@ -132,17 +149,33 @@ public sealed class EntryBatch
     /// <param name="clusterTimeMs">Cluster time in milliseconds.</param>
     /// <param name="kind">The <see cref="EntryKind"/> that all entries in the batch share.</param>
     /// <param name="payloads">The payloads; at least one.</param>
-    /// <param name="maxBytes">The maximum batch size. The batch includes as many payloads as fit, but always at least one. <see cref="Count"/> tells how many
-    /// payloads were included.</param>
+    /// <param name="maxBytes">
+    /// The maximum batch size. The batch includes as many payloads as fit, but always at least one. <see cref="Count"/>
+    /// tells how many payloads were included.
+    /// </param>
     /// <param name="origins">For commands: the origin of each payload, or empty.</param>
     public static EntryBatch Seal(
-        EntryId first, long clusterTimeMs, EntryKind kind, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int maxBytes = int.MaxValue,
-        ReadOnlySpan<EntryOrigin> origins = default)
+        EntryId first,
+        long clusterTimeMs,
+        EntryKind kind,
+        ReadOnlySpan<ReadOnlyMemory<byte>> payloads,
+        int maxBytes = int.MaxValue,
+        ReadOnlySpan<EntryOrigin> origins = default
+    )
     {
-        Invariant.Check(payloads.Length > 0 && first.Index > 0 && first.Term > 0, $"a batch cannot have {payloads.Length} entries at {first}");
+        Invariant.Check(
+            payloads.Length > 0 && first.Index > 0 && first.Term > 0,
+            $"a batch cannot have {payloads.Length} entries at {first}"
+        );
         int length = HeaderBytes;
         int count = 0;
-        while (count < payloads.Length && (count == 0 || length + EntryHeaderBytes + OriginBytes(origins, count) + payloads[count].Length <= maxBytes))
+        while (
+            count < payloads.Length
+            && (
+                count == 0
+                || length + EntryHeaderBytes + OriginBytes(origins, count) + payloads[count].Length <= maxBytes
+            )
+        )
         {
             length += EntryHeaderBytes + OriginBytes(origins, count) + payloads[count].Length;
             count++;
@@ -180,8 +213,8 @@ public sealed class EntryBatch
     }
 
     /// <summary>The encoded length of the origin at the given position; 0 if that entry has no origin.</summary>
-    internal static int OriginBytes(ReadOnlySpan<EntryOrigin> origins, int position)
-        => origins.IsEmpty || origins[position].Node.IsNone ? 0 : EntryOrigin.LengthBytes;
+    internal static int OriginBytes(ReadOnlySpan<EntryOrigin> origins, int position) =>
+        origins.IsEmpty || origins[position].Node.IsNone ? 0 : EntryOrigin.LengthBytes;
 
     /// <summary>Reads a batch's length from its first eight bytes. Returns -1 if the bytes are invalid.</summary>
     public static int PeekLengthBytes(ReadOnlySpan<byte> start)
@@ -195,8 +228,10 @@ public sealed class EntryBatch
         return length is >= HeaderBytes + EntryHeaderBytes and <= MaxLengthBytes ? (int)length : -1;
     }
 
-    /// <summary>Decodes a batch and validates its checksum, lengths and entries. The batch references <paramref name="bytes"/>, so the caller must not change
-    /// the bytes afterwards.</summary>
+    /// <summary>
+    /// Decodes a batch and validates its checksum, lengths and entries. The batch references <paramref name="bytes"/>,
+    /// so the caller must not change the bytes afterwards.
+    /// </summary>
     /// <returns>Null if the bytes are not a valid batch; the error then gives the reason.</returns>
     public static EntryBatch? TryDecode(ReadOnlyMemory<byte> bytes, out string? error)
     {
@@ -205,7 +240,9 @@ public sealed class EntryBatch
         return error is null ? new EntryBatch(bytes) : null;
     }
 
-    /// <summary>Validates a batch like <see cref="TryDecode"/>, but copies the batch only if the caller needs it.</summary>
+    /// <summary>
+    /// Validates a batch like <see cref="TryDecode"/>, but copies the batch only if the caller needs it.
+    /// </summary>
     /// <param name="wantedAfter">The batch is copied only if its last index is higher than this index.</param>
     /// <param name="range">The range of the batch's entries, if the batch is valid.</param>
     /// <param name="batch">A copy of the batch; null if the batch is invalid or the caller does not need it.</param>
@@ -221,7 +258,10 @@ public sealed class EntryBatch
 
         long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]);
         long count = BinaryPrimitives.ReadUInt32LittleEndian(bytes[12..]);
-        range = new EntryRange(firstIndex, new EntryId(firstIndex + count - 1, BinaryPrimitives.ReadInt64LittleEndian(bytes[24..])));
+        range = new EntryRange(
+            firstIndex,
+            new EntryId(firstIndex + count - 1, BinaryPrimitives.ReadInt64LittleEndian(bytes[24..]))
+        );
         batch = range.Last.Index > wantedAfter ? new EntryBatch(bytes.ToArray()) : null;
         return true;
     }
@@ -244,7 +284,10 @@ public sealed class EntryBatch
             return "the batch's checksum does not match";
         }
 
-        if (BinaryPrimitives.ReadUInt16LittleEndian(span[8..]) != Format || BinaryPrimitives.ReadUInt16LittleEndian(span[10..]) != 0)
+        if (
+            BinaryPrimitives.ReadUInt16LittleEndian(span[8..]) != Format
+            || BinaryPrimitives.ReadUInt16LittleEndian(span[10..]) != 0
+        )
         {
             return "this version does not know the batch's format";
         }
@@ -253,9 +296,16 @@ public sealed class EntryBatch
         long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(span[16..]);
         long term = BinaryPrimitives.ReadInt64LittleEndian(span[24..]);
         long clusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(span[32..]);
-        bool isValid = count > 0 && count <= span.Length / EntryHeaderBytes && firstIndex > 0 && firstIndex <= long.MaxValue - count && term > 0
+        bool isValid =
+            count > 0
+            && count <= span.Length / EntryHeaderBytes
+            && firstIndex > 0
+            && firstIndex <= long.MaxValue - count
+            && term > 0
             && clusterTimeMs >= 0;
-        return isValid ? null : $"the batch claims {count} entries from index {firstIndex} in term {term} at {clusterTimeMs} ms";
+        return isValid
+            ? null
+            : $"the batch claims {count} entries from index {firstIndex} in term {term} at {clusterTimeMs} ms";
     }
 
     private static string? CheckEntries(ReadOnlySpan<byte> span)
@@ -264,7 +314,10 @@ public sealed class EntryBatch
         ReadOnlySpan<byte> rest = span[HeaderBytes..];
         for (uint i = 0; i < count; i++)
         {
-            if (rest.Length < EntryHeaderBytes || BinaryPrimitives.ReadUInt32LittleEndian(rest) > (uint)(rest.Length - EntryHeaderBytes))
+            if (
+                rest.Length < EntryHeaderBytes
+                || BinaryPrimitives.ReadUInt32LittleEndian(rest) > (uint)(rest.Length - EntryHeaderBytes)
+            )
             {
                 return $"entry {i} of {count} reaches past the end of its batch";
             }
@@ -281,16 +334,20 @@ public sealed class EntryBatch
         return rest.IsEmpty ? null : $"{rest.Length} bytes follow the last of {count} entries";
     }
 
-    private static string? CheckKind(EntryKind kind, uint count, ReadOnlySpan<byte> payload) => kind switch
-    {
-        EntryKind.NoOp or EntryKind.Command => null,
-        EntryKind.Configuration when count > 1 => "is a configuration, which must be alone in its batch",
-        EntryKind.Configuration when ConfigurationCodec.TryDecode(payload) is null => "holds a configuration that this version cannot read",
-        EntryKind.Configuration => null,
-        CommandWithOrigin when payload.Length < EntryOrigin.LengthBytes || BinaryPrimitives.ReadUInt32LittleEndian(payload) == 0 => "has no valid origin",
-        CommandWithOrigin => null,
-        _ => $"has kind {(byte)kind}, which this version does not know",
-    };
+    private static string? CheckKind(EntryKind kind, uint count, ReadOnlySpan<byte> payload) =>
+        kind switch
+        {
+            EntryKind.NoOp or EntryKind.Command => null,
+            EntryKind.Configuration when count > 1 => "is a configuration, which must be alone in its batch",
+            EntryKind.Configuration when ConfigurationCodec.TryDecode(payload) is null =>
+                "holds a configuration that this version cannot read",
+            EntryKind.Configuration => null,
+            CommandWithOrigin
+                when payload.Length < EntryOrigin.LengthBytes
+                    || BinaryPrimitives.ReadUInt32LittleEndian(payload) == 0 => "has no valid origin",
+            CommandWithOrigin => null,
+            _ => $"has kind {(byte)kind}, which this version does not know",
+        };
 
     /// <summary>A cursor over a batch's entries. The caller can store the cursor and continue later.</summary>
     public struct Enumerator
@@ -320,7 +377,10 @@ public sealed class EntryBatch
                     return new Entry(id, (EntryKind)bytes[4], payload);
                 }
 
-                EntryOrigin origin = new(new NodeId(BinaryPrimitives.ReadUInt32LittleEndian(payload)), BinaryPrimitives.ReadUInt64LittleEndian(payload[4..]));
+                EntryOrigin origin = new(
+                    new NodeId(BinaryPrimitives.ReadUInt32LittleEndian(payload)),
+                    BinaryPrimitives.ReadUInt64LittleEndian(payload[4..])
+                );
                 return new Entry(id, EntryKind.Command, payload[EntryOrigin.LengthBytes..], origin);
             }
         }
@@ -335,7 +395,8 @@ public sealed class EntryBatch
 
             _index++;
             _offset = _nextOffset;
-            _nextOffset += EntryHeaderBytes + (int)BinaryPrimitives.ReadUInt32LittleEndian(_batch.Bytes.Span[_offset..]);
+            _nextOffset +=
+                EntryHeaderBytes + (int)BinaryPrimitives.ReadUInt32LittleEndian(_batch.Bytes.Span[_offset..]);
             return true;
         }
     }

@@ -11,5 +11,6 @@ public readonly record struct EntryRange(long FirstIndex, EntryId Last)
     public long Term => Last.Term;
 
     /// <summary><c>[first..last]/term</c>.</summary>
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"[{FirstIndex}..{Last.Index}]/{Term}");
+    public override string ToString() =>
+        string.Create(CultureInfo.InvariantCulture, $"[{FirstIndex}..{Last.Index}]/{Term}");
 }

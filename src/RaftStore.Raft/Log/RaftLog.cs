@@ -1,14 +1,19 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>The in-memory part of the log. An entry stays in memory until it is both applied and durable. Some older entries are also kept for lagging
-/// followers. Entries are stored in immutable batches.</summary>
-/// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never decrease, <see cref="Base"/> ≤ applied
-/// ≤ last, and applied is the end of a batch. An applied batch is never truncated. A batch is evicted only once it is applied and durable.
+/// <summary>
+/// The in-memory part of the log. An entry stays in memory until it is both applied and durable. Some older entries are
+/// also kept for lagging followers. Entries are stored in immutable batches.
+/// </summary>
+/// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times
+/// never decrease, <see cref="Base"/> ≤ applied ≤ last, and applied is the end of a batch. An applied batch is never
+/// truncated. A batch is evicted only once it is applied and durable.
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that every follower already has are kept in case the leader changes. The memory limit for such fully replicated entries is 1/32 of the
-    /// limit for entries that lagging followers need.</summary>
+    /// <summary>
+    /// Entries that every follower already has are kept in case the leader changes. The memory limit for such fully
+    /// replicated entries is 1/32 of the limit for entries that lagging followers need.
+    /// </summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -18,8 +23,10 @@ internal sealed class RaftLog
     private int _head;
     private long _appliedBytes;
 
-    /// <summary>Creates an empty log whose first entry will follow the entry <paramref name="start"/>. All entries up to <paramref name="start"/> count as
-    /// applied.</summary>
+    /// <summary>
+    /// Creates an empty log whose first entry will follow the entry <paramref name="start"/>. All entries up to
+    /// <paramref name="start"/> count as applied.
+    /// </summary>
     public RaftLog(EntryId start, long clusterTimeMs, long catchUpBytes)
     {
         Base = start;
@@ -28,7 +35,10 @@ internal sealed class RaftLog
         _catchUpBytes = catchUpBytes;
     }
 
-    /// <summary>The entry just before the first one in memory. The base entry is applied and therefore committed, so every later leader has it.</summary>
+    /// <summary>
+    /// The entry just before the first one in memory. The base entry is applied and therefore committed, so every later
+    /// leader has it.
+    /// </summary>
     public EntryId Base { get; private set; }
 
     /// <summary>The cluster time of the batch whose last entry is <see cref="Base"/>, in milliseconds.</summary>
@@ -55,8 +65,10 @@ internal sealed class RaftLog
     /// <summary>The batch at the given position; 0 is the oldest in memory.</summary>
     public EntryBatch this[int position] => _ring[(_head + position) & (_ring.Length - 1)];
 
-    /// <summary>The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before that index. The given index must
-    /// be higher than the index of <see cref="Base"/>.</summary>
+    /// <summary>
+    /// The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before
+    /// that index. The given index must be higher than the index of <see cref="Base"/>.
+    /// </summary>
     public int PositionOf(long index)
     {
         Invariant.Check(index > Base.Index, $"entry {index} is not in memory, which begins after {Base}");
@@ -78,7 +90,10 @@ internal sealed class RaftLog
         return low;
     }
 
-    /// <summary>The term of the entry at <paramref name="index"/>; -1 if the index is before <see cref="Base"/> or after the last entry.</summary>
+    /// <summary>
+    /// The term of the entry at <paramref name="index"/>; -1 if the index is before <see cref="Base"/> or after the
+    /// last entry.
+    /// </summary>
     public long TermAt(long index)
     {
         if (index <= Base.Index)
@@ -96,10 +111,13 @@ internal sealed class RaftLog
     }
 
     /// <summary>True if the given entry is <see cref="Base"/>, or is the last entry of a batch in this log.</summary>
-    public bool HoldsBoundary(EntryId entry) => entry.Index >= Base.Index && LastBoundary(entry.Index, entry.Term) == entry;
+    public bool HoldsBoundary(EntryId entry) =>
+        entry.Index >= Base.Index && LastBoundary(entry.Index, entry.Term) == entry;
 
-    /// <summary>Finds the last batch whose final entry has neither a higher index nor a higher term than the arguments. Returns the batch's last entry, or null
-    /// if the batch is no longer in memory.</summary>
+    /// <summary>
+    /// Finds the last batch whose final entry has neither a higher index nor a higher term than the arguments. Returns
+    /// the batch's last entry, or null if the batch is no longer in memory.
+    /// </summary>
     public EntryId? LastBoundary(long index, long term)
     {
         // A binary search works because indexes and terms never decrease along the log.
@@ -131,7 +149,10 @@ internal sealed class RaftLog
     /// <exception cref="RaftInvariantException">The batch does not directly follow the last batch.</exception>
     public void Append(EntryBatch batch)
     {
-        Invariant.Check(batch.FirstIndex == Last.Index + 1, $"a batch that begins at {batch.FirstIndex} cannot follow entry {Last}");
+        Invariant.Check(
+            batch.FirstIndex == Last.Index + 1,
+            $"a batch that begins at {batch.FirstIndex} cannot follow entry {Last}"
+        );
         Invariant.Check(batch.Term >= Last.Term, $"a batch of term {batch.Term} cannot follow entry {Last}");
         if (Count == _ring.Length)
         {
@@ -147,11 +168,15 @@ internal sealed class RaftLog
     /// <exception cref="RaftInvariantException">The index does not begin a batch, or is already applied.</exception>
     public void TruncateFrom(long index)
     {
-        Invariant.Check(index > AppliedIndex, $"entries from {index} onwards cannot be removed: {AppliedIndex} is applied");
+        Invariant.Check(
+            index > AppliedIndex,
+            $"entries from {index} onwards cannot be removed: {AppliedIndex} is applied"
+        );
         int position = PositionOf(index);
         Invariant.Check(
             position < Count && this[position].FirstIndex == index,
-            $"entries from {index} onwards cannot be removed: no batch begins there, and the log ends in {Last}");
+            $"entries from {index} onwards cannot be removed: no batch begins there, and the log ends in {Last}"
+        );
         while (Count > position)
         {
             Count--;
@@ -161,12 +186,21 @@ internal sealed class RaftLog
         }
     }
 
-    /// <summary>Marks everything up to <paramref name="index"/> applied. The index must be above the applied index, and must be the end of a batch in
-    /// memory.</summary>
+    /// <summary>
+    /// Marks everything up to <paramref name="index"/> applied. The index must be above the applied index, and must be
+    /// the end of a batch in memory.
+    /// </summary>
     public void ApplyTo(long index)
     {
-        Invariant.Check(index > AppliedIndex && index <= Last.Index, $"cannot apply up to {index}: {AppliedIndex} is applied, and the log ends in {Last}");
-        for (int position = PositionOf(AppliedIndex + 1); position < Count && this[position].LastIndex <= index; position++)
+        Invariant.Check(
+            index > AppliedIndex && index <= Last.Index,
+            $"cannot apply up to {index}: {AppliedIndex} is applied, and the log ends in {Last}"
+        );
+        for (
+            int position = PositionOf(AppliedIndex + 1);
+            position < Count && this[position].LastIndex <= index;
+            position++
+        )
         {
             EntryBatch batch = this[position];
             UnappliedBytes -= batch.LengthBytes;
@@ -177,22 +211,33 @@ internal sealed class RaftLog
         Invariant.Check(AppliedIndex == index, $"cannot apply up to {index}: the batch ends in {AppliedIndex}");
     }
 
-    /// <summary>Evicts the oldest applied batches until the rest fit in the memory reserved for lagging followers. Only durable batches are evicted, so they
-    /// can be reread from disk.</summary>
+    /// <summary>
+    /// Evicts the oldest applied batches until the rest fit in the memory reserved for lagging followers. Only durable
+    /// batches are evicted, so they can be reread from disk.
+    /// </summary>
     /// <param name="durableIndex">The index of the last entry that is durable on disk.</param>
-    /// <param name="replicatedIndex">The highest index that every follower has replicated. Entries that every follower already has are evicted early, to keep
-    /// the heap small. A batch that lives long enough to reach an older GC generation adds several times its size to the heap.</param>
+    /// <param name="replicatedIndex">
+    /// The highest index that every follower has replicated. Entries that every follower already has are evicted early,
+    /// to keep the heap small. A batch that lives long enough to reach an older GC generation adds several times its
+    /// size to the heap.
+    /// </param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);
-        while (Base.Index < last && this[0].LastIndex <= last
-            && _appliedBytes > (this[0].LastIndex <= replicatedIndex ? _catchUpBytes / ReplicatedDivisor : _catchUpBytes))
+        while (
+            Base.Index < last
+            && this[0].LastIndex <= last
+            && _appliedBytes
+                > (this[0].LastIndex <= replicatedIndex ? _catchUpBytes / ReplicatedDivisor : _catchUpBytes)
+        )
         {
             EvictOldest();
         }
     }
 
-    /// <summary>Clears the log, which then continues after <paramref name="entry"/>, the last entry of a snapshot.</summary>
+    /// <summary>
+    /// Clears the log, which then continues after <paramref name="entry"/>, the last entry of a snapshot.
+    /// </summary>
     public void Reset(EntryId entry, long clusterTimeMs)
     {
         Invariant.Check(entry.Index > AppliedIndex, $"the log cannot be reset to {entry}: {AppliedIndex} is applied");

@@ -2,16 +2,27 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Raft.Membership;
 
-/// <summary>The members of the cluster, and which of them vote. Immutable. A configuration takes effect when it is appended to the log, not when it commits
-/// (thesis §4.1), and reverts if its entry is truncated.</summary>
-/// <remarks> Members are voters or learners. While voters change, the configuration is <em>joint</em> (thesis §4.3): every decision needs a majority of
-/// <see cref="VoterIds"/> and a majority of <see cref="OutgoingIds"/>, the voters before the change. </remarks>
+/// <summary>
+/// The members of the cluster, and which of them vote. Immutable. A configuration takes effect when it is appended to
+/// the log, not when it commits (thesis §4.1), and reverts if its entry is truncated.
+/// </summary>
+/// <remarks>
+/// Members are voters or learners. While voters change, the configuration is <em>joint</em> (thesis §4.3): every
+/// decision needs a majority of <see cref="VoterIds"/> and a majority of <see cref="OutgoingIds"/>, the voters before
+/// the change.
+/// </remarks>
 public sealed class Configuration
 {
-    /// <summary>The maximum number of read replicas. Each read replica costs every voter six threads, and makes the leader send each batch once more.</summary>
+    /// <summary>
+    /// The maximum number of read replicas. Each read replica costs every voter six threads, and makes the leader send
+    /// each batch once more.
+    /// </summary>
     public const int MaxReadReplicas = 64;
 
-    /// <summary>The maximum of <see cref="WantedVoters"/>. With more voters, each write would need more than eight acknowledgements.</summary>
+    /// <summary>
+    /// The maximum of <see cref="WantedVoters"/>. With more voters, each write would need more than eight
+    /// acknowledgements.
+    /// </summary>
     public const int MaxWantedVoters = 15;
 
     private readonly ImmutableArray<NodeId> _ids;
@@ -19,27 +30,43 @@ public sealed class Configuration
     /// <summary>Creates a configuration with voters only, as at bootstrap.</summary>
     /// <exception cref="ArgumentException">There is no voter, an id is 0, or an id or name occurs twice.</exception>
     public Configuration(IEnumerable<Member> voters)
-        : this([.. voters], [], [], NodeId.None)
-    {
-    }
+        : this([.. voters], [], [], NodeId.None) { }
 
     /// <summary>Creates any configuration.</summary>
     /// <param name="voters">The voters of this configuration.</param>
-    /// <param name="outgoing">All voters from before the change, including those that remain voters; empty unless the configuration is joint.</param>
+    /// <param name="outgoing">
+    /// All voters from before the change, including those that remain voters; empty unless the configuration is joint.
+    /// </param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
-    /// <param name="nextId">The id for the next member. If necessary, the next id is raised to one more than the highest member id.</param>
-    /// <param name="wantedVoters">See <see cref="WantedVoters"/>; null for the number of <paramref name="voters"/>.</param>
-    /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, a name occurs twice, or the wanted number of
-    /// voters is out of range.</exception>
+    /// <param name="nextId">
+    /// The id for the next member. If necessary, the next id is raised to one more than the highest member id.
+    /// </param>
+    /// <param name="wantedVoters">See <see cref="WantedVoters"/>; null for the number of
+    /// <paramref name="voters"/>.</param>
+    /// <exception cref="ArgumentException">
+    /// There is no voter, an id is 0, two different members have the same id, a name occurs twice, or the wanted number
+    /// of voters is out of range.
+    /// </exception>
     public Configuration(
-        IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing, IReadOnlyCollection<Member> learners, NodeId nextId, int? wantedVoters = null)
+        IReadOnlyCollection<Member> voters,
+        IReadOnlyCollection<Member> outgoing,
+        IReadOnlyCollection<Member> learners,
+        NodeId nextId,
+        int? wantedVoters = null
+    )
     {
         WantedVoters = wantedVoters ?? Math.Min(voters.Count, MaxWantedVoters);
         Voters = [.. voters.OrderBy(member => member.Id)];
         VoterIds = [.. Voters.Select(member => member.Id)];
         OutgoingIds = [.. outgoing.Select(member => member.Id).Order()];
         Learners = [.. learners.OrderBy(member => member.Id)];
-        Members = [.. voters.Concat(outgoing.Where(member => VoterIds.BinarySearch(member.Id) < 0)).Concat(learners).OrderBy(member => member.Id)];
+        Members =
+        [
+            .. voters
+                .Concat(outgoing.Where(member => VoterIds.BinarySearch(member.Id) < 0))
+                .Concat(learners)
+                .OrderBy(member => member.Id),
+        ];
         AllVoterIds = [.. VoterIds.Union(OutgoingIds).Order()];
         _ids = [.. Members.Select(member => member.Id)];
         Check();
@@ -58,7 +85,9 @@ public sealed class Configuration
     /// <summary>The ids of the voters before the current change, in order; empty if no change is in progress.</summary>
     public ImmutableArray<NodeId> OutgoingIds { get; }
 
-    /// <summary>All members with a vote: the sorted union of <see cref="VoterIds"/> and <see cref="OutgoingIds"/>.</summary>
+    /// <summary>
+    /// All members with a vote: the sorted union of <see cref="VoterIds"/> and <see cref="OutgoingIds"/>.
+    /// </summary>
     public ImmutableArray<NodeId> AllVoterIds { get; }
 
     /// <summary>Members without a vote, in order of their ids.</summary>
@@ -67,13 +96,18 @@ public sealed class Configuration
     /// <summary>The id for the next member to be added. The next id never decreases, so no id is reused.</summary>
     public NodeId NextId { get; }
 
-    /// <summary>The number of voters up to which spares are promoted. It begins as the size at bootstrap, and follows an operator's changes.</summary>
+    /// <summary>
+    /// The number of voters up to which spares are promoted. It begins as the size at bootstrap, and follows an
+    /// operator's changes.
+    /// </summary>
     public int WantedVoters { get; }
 
     /// <summary>True during a change of voters, when decisions need two majorities.</summary>
     public bool IsJoint => !OutgoingIds.IsEmpty;
 
-    /// <summary>True if <paramref name="id"/> is a voter, including an outgoing voter of a joint configuration.</summary>
+    /// <summary>
+    /// True if <paramref name="id"/> is a voter, including an outgoing voter of a joint configuration.
+    /// </summary>
     public bool IsVoter(NodeId id) => AllVoterIds.BinarySearch(id) >= 0;
 
     /// <summary>True if <paramref name="id"/> has a vote and keeps it after the current change.</summary>
@@ -91,31 +125,52 @@ public sealed class Configuration
     /// <summary>True if <paramref name="id"/> is the only voter.</summary>
     public bool IsSoleVoter(NodeId id) => AllVoterIds.Length == 1 && AllVoterIds[0] == id;
 
-    /// <summary>True if <paramref name="id"/> belonged to a member that has left. A removed member's id is never reused.</summary>
+    /// <summary>
+    /// True if <paramref name="id"/> belonged to a member that has left. A removed member's id is never reused.
+    /// </summary>
     public bool WasRemoved(NodeId id) => !id.IsNone && id < NextId && !IsMember(id);
 
     /// <summary>The member with that id, or null.</summary>
     public Member? Find(NodeId id) => _ids.BinarySearch(id) is >= 0 and int position ? Members[position] : null;
 
     /// <summary>This configuration plus one learner, which takes the next id.</summary>
-    internal Configuration WithLearner(Member learner)
-        => new(Voters, Outgoing(), [.. Learners, learner with { Id = NextId }], new NodeId(NextId.Value + 1), WantedVoters);
+    internal Configuration WithLearner(Member learner) =>
+        new(
+            Voters,
+            Outgoing(),
+            [.. Learners, learner with { Id = NextId }],
+            new NodeId(NextId.Value + 1),
+            WantedVoters
+        );
 
     /// <summary>This configuration without the given learner.</summary>
-    internal Configuration WithoutLearner(NodeId id) => new(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)], NextId, WantedVoters);
+    internal Configuration WithoutLearner(NodeId id) =>
+        new(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)], NextId, WantedVoters);
 
     /// <summary>This configuration with another <see cref="WantedVoters"/>.</summary>
     internal Configuration WithWantedVoters(int count) => new(Voters, Outgoing(), Learners, NextId, count);
 
-    /// <summary>Returns a copy of this configuration with updated member details, such as names and addresses; ids and voting status are unchanged.</summary>
-    public Configuration Map(Func<Member, Member> describe)
-        => new([.. Voters.Select(describe)], [.. Outgoing().Select(describe)], [.. Learners.Select(describe)], NextId, WantedVoters);
+    /// <summary>
+    /// Returns a copy of this configuration with updated member details, such as names and addresses; ids and voting
+    /// status are unchanged.
+    /// </summary>
+    public Configuration Map(Func<Member, Member> describe) =>
+        new(
+            [.. Voters.Select(describe)],
+            [.. Outgoing().Select(describe)],
+            [.. Learners.Select(describe)],
+            NextId,
+            WantedVoters
+        );
 
     /// <summary>This configuration with one member updated.</summary>
     internal Configuration With(Member member) => Map(old => old.Id == member.Id ? member : old);
 
-    /// <summary>Starts a change of voters (thesis §4.3, C_old,new). During the change, decisions need a majority of the old voters and a majority of the new
-    /// voters. A voter that is being removed still counts toward the old majority until <see cref="Leave"/> ends the change.</summary>
+    /// <summary>
+    /// Starts a change of voters (thesis §4.3, C_old,new). During the change, decisions need a majority of the old
+    /// voters and a majority of the new voters. A voter that is being removed still counts toward the old majority
+    /// until <see cref="Leave"/> ends the change.
+    /// </summary>
     internal Configuration Enter(IReadOnlyCollection<NodeId> voters)
     {
         Invariant.Check(!IsJoint, $"a change to {voters.Count} voters cannot begin during another change");
@@ -124,21 +179,31 @@ public sealed class Configuration
             [.. Voters],
             [.. Learners.Where(learner => !voters.Contains(learner.Id))],
             NextId,
-            WantedVotersAfter(voters.Count));
+            WantedVotersAfter(voters.Count)
+        );
     }
 
-    /// <summary>Leaves the joint configuration, which completes a change of voters (thesis §4.3, C_new). After the change, decisions need only a majority of
-    /// the new voters. Old voters that are not among the new voters are removed.</summary>
+    /// <summary>
+    /// Leaves the joint configuration, which completes a change of voters (thesis §4.3, C_new). After the change,
+    /// decisions need only a majority of the new voters. Old voters that are not among the new voters are removed.
+    /// </summary>
     internal Configuration Leave()
     {
         Invariant.Check(IsJoint, $"a change of {VoterIds.Length} voters cannot end, because none began");
         return new Configuration(Voters, [], Learners, NextId, WantedVoters);
     }
 
-    private static Member AsVoter(Member member) => member with { AutoPromote = false, IsSpare = false, Replaces = NodeId.None };
+    private static Member AsVoter(Member member) =>
+        member with
+        {
+            AutoPromote = false,
+            IsSpare = false,
+            Replaces = NodeId.None,
+        };
 
-    // Spares never exceed the wanted number and never shrink the cluster, so only an operator's change moves it. Nobody wants an even number of voters. So a
-    // removal that leaves an even number opens a vacancy, and one that leaves an odd number shrinks the cluster.
+    // Spares never exceed the wanted number and never shrink the cluster, so only an operator's change moves it. Nobody
+    // wants an even number of voters. So a removal that leaves an even number opens a vacancy, and one that leaves an
+    // odd number shrinks the cluster.
     private int WantedVotersAfter(int count)
     {
         if (count > Voters.Length)
@@ -166,7 +231,9 @@ public sealed class Configuration
 
         if (WantedVoters is < 1 or > MaxWantedVoters)
         {
-            throw new ArgumentException($"The wanted number of voters must be from 1 to {MaxWantedVoters}, not {WantedVoters}.");
+            throw new ArgumentException(
+                $"The wanted number of voters must be from 1 to {MaxWantedVoters}, not {WantedVoters}."
+            );
         }
 
         for (int position = 1; position < _ids.Length; position++)
@@ -183,10 +250,19 @@ public sealed class Configuration
         }
 
         // Skip the voters that are being removed, because a new member may have the same name as the voter it replaces.
-        Member[] byName = [.. Voters.Concat(Learners).OrderBy(member => member.Name, StringComparer.Ordinal).ThenBy(member => member.Id)];
+        Member[] byName =
+        [
+            .. Voters
+                .Concat(Learners)
+                .OrderBy(member => member.Name, StringComparer.Ordinal)
+                .ThenBy(member => member.Id),
+        ];
         for (int position = 1; position < byName.Length; position++)
         {
-            if (byName[position].Name == byName[position - 1].Name && byName[position].Replaces != byName[position - 1].Id)
+            if (
+                byName[position].Name == byName[position - 1].Name
+                && byName[position].Replaces != byName[position - 1].Id
+            )
             {
                 throw new ArgumentException($"The name {byName[position].Name} occurs twice.");
             }

@@ -40,7 +40,10 @@ public static class ConfigurationCodec
     private const byte ReadReplica = 8;
     private const byte Spare = 16;
 
-    private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding StrictUtf8 = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     /// <summary>Encodes the configuration.</summary>
     public static byte[] Encode(Configuration configuration)
@@ -59,8 +62,13 @@ public static class ConfigurationCodec
             bool votes = configuration.KeepsVote(member.Id);
             bool votedBefore = configuration.OutgoingIds.AsSpan().BinarySearch(member.Id) >= 0;
             BinaryPrimitives.WriteUInt32LittleEndian(record, member.Id.Value);
-            record[4] = (byte)((votes ? Votes : 0) | (votedBefore ? VotedBefore : 0) | (member.AutoPromote ? AutoPromote : 0)
-                | (member.IsReadReplica ? ReadReplica : 0) | (member.IsSpare ? Spare : 0));
+            record[4] = (byte)(
+                (votes ? Votes : 0)
+                | (votedBefore ? VotedBefore : 0)
+                | (member.AutoPromote ? AutoPromote : 0)
+                | (member.IsReadReplica ? ReadReplica : 0)
+                | (member.IsSpare ? Spare : 0)
+            );
             BinaryPrimitives.WriteUInt32LittleEndian(record[5..], member.Replaces.Value);
             BinaryPrimitives.WriteUInt64LittleEndian(record[9..], member.Instance);
             target.Advance(MemberHeaderBytes);
@@ -102,8 +110,11 @@ public static class ConfigurationCodec
         NodeId last = NodeId.None;
         for (int i = 0; i < count; i++)
         {
-            if (!TryReadMember(ref bytes, out Member? member, out byte flags) || member.Id <= last
-                || (format == PlacementFormat && !TryReadPlacement(ref bytes, ref member)))
+            if (
+                !TryReadMember(ref bytes, out Member? member, out byte flags)
+                || member.Id <= last
+                || (format == PlacementFormat && !TryReadPlacement(ref bytes, ref member))
+            )
             {
                 return null;
             }
@@ -125,16 +136,26 @@ public static class ConfigurationCodec
             }
         }
 
-        Configuration? configuration = bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId, wanted) : null;
-        return configuration is not null && FormatOf(configuration) == format && WantedVotersOf(configuration) == wanted ? configuration : null;
+        Configuration? configuration =
+            bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId, wanted) : null;
+        return configuration is not null && FormatOf(configuration) == format && WantedVotersOf(configuration) == wanted
+            ? configuration
+            : null;
     }
 
-    private static byte WantedVotersOf(Configuration configuration)
-        => (byte)(configuration.WantedVoters == configuration.Voters.Length ? 0 : configuration.WantedVoters);
+    private static byte WantedVotersOf(Configuration configuration) =>
+        (byte)(configuration.WantedVoters == configuration.Voters.Length ? 0 : configuration.WantedVoters);
 
-    private static byte FormatOf(Configuration configuration) => configuration.Members.Any(member => member.HasPlacement) ? PlacementFormat : PlainFormat;
+    private static byte FormatOf(Configuration configuration) =>
+        configuration.Members.Any(member => member.HasPlacement) ? PlacementFormat : PlainFormat;
 
-    private static Configuration? TryCreate(List<Member> voters, List<Member> outgoing, List<Member> learners, NodeId nextId, byte wanted)
+    private static Configuration? TryCreate(
+        List<Member> voters,
+        List<Member> outgoing,
+        List<Member> learners,
+        NodeId nextId,
+        byte wanted
+    )
     {
         try
         {
@@ -146,7 +167,11 @@ public static class ConfigurationCodec
         }
     }
 
-    private static bool TryReadMember(ref ReadOnlySpan<byte> bytes, [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out Member? member, out byte flags)
+    private static bool TryReadMember(
+        ref ReadOnlySpan<byte> bytes,
+        [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out Member? member,
+        out byte flags
+    )
     {
         member = null;
         flags = 0;
@@ -160,9 +185,13 @@ public static class ConfigurationCodec
         NodeId replaces = new(BinaryPrimitives.ReadUInt32LittleEndian(bytes[5..]));
         ulong instance = BinaryPrimitives.ReadUInt64LittleEndian(bytes[9..]);
         bytes = bytes[MemberHeaderBytes..];
-        if ((flags & ~(Votes | VotedBefore | AutoPromote | ReadReplica | Spare)) != 0
-            || !TryReadText(ref bytes, out string? name) || !TryReadText(ref bytes, out string? peer) || !TryReadText(ref bytes, out string? client)
-                || name.Length == 0)
+        if (
+            (flags & ~(Votes | VotedBefore | AutoPromote | ReadReplica | Spare)) != 0
+            || !TryReadText(ref bytes, out string? name)
+            || !TryReadText(ref bytes, out string? peer)
+            || !TryReadText(ref bytes, out string? client)
+            || name.Length == 0
+        )
         {
             return false;
         }
@@ -204,7 +233,10 @@ public static class ConfigurationCodec
         target.Advance(sizeof(ushort) + length);
     }
 
-    private static bool TryReadText(ref ReadOnlySpan<byte> bytes, [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out string? text)
+    private static bool TryReadText(
+        ref ReadOnlySpan<byte> bytes,
+        [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out string? text
+    )
     {
         text = null;
         if (bytes.Length < sizeof(ushort))

@@ -4,25 +4,39 @@ namespace RaftStore.Raft.Membership;
 public abstract record MembershipChange;
 
 /// <summary>Adds a member without a vote. The new member gets an id that was never used.</summary>
-/// <param name="Name">The learner's name. The name must be unique, but may equal the name of the voter in <paramref name="Replaces"/>.</param>
+/// <param name="Name">The learner's name. The name must be unique, but may equal the name of the voter in
+/// <paramref name="Replaces"/>.</param>
 /// <param name="PeerAddress">The address at which peers reach the learner, as host:port.</param>
 /// <param name="ClientAddress">The URL at which clients reach the learner; empty if not known.</param>
 /// <param name="AutoPromote">If true, the leader promotes the learner once it has caught up.</param>
 /// <param name="Replaces">The voter to remove when this learner is promoted, if any.</param>
-/// <param name="Instance">The instance id of the learner's data directory; 0 if no directory has claimed the learner's id yet.</param>
-public sealed record LearnerAddition(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance)
-    : MembershipChange
+/// <param name="Instance">
+/// The instance id of the learner's data directory; 0 if no directory has claimed the learner's id yet.
+/// </param>
+public sealed record LearnerAddition(
+    string Name,
+    string PeerAddress,
+    string ClientAddress,
+    bool AutoPromote,
+    NodeId Replaces,
+    ulong Instance
+) : MembershipChange
 {
     /// <inheritdoc cref="Member.Placement"/>
     public Placement Placement { get; init; } = Placement.None;
 
-    /// <summary>True to add a read replica. A read replica ignores <see cref="AutoPromote"/>, and may not replace a voter.</summary>
+    /// <summary>
+    /// True to add a read replica. A read replica ignores <see cref="AutoPromote"/>, and may not replace a voter.
+    /// </summary>
     public bool IsReadReplica { get; init; }
 
     /// <summary>True to add a spare. A spare may have the name or the address of a dead voter.</summary>
     public bool IsSpare { get; init; }
 
-    /// <summary>The size of the cluster that the learner was deployed for; 0 if unknown. A cluster that wants only one voter adopts this number.</summary>
+    /// <summary>
+    /// The size of the cluster that the learner was deployed for; 0 if unknown. A cluster that wants only one voter
+    /// adopts this number.
+    /// </summary>
     public int ExpectedVoters { get; init; }
 }
 
@@ -30,17 +44,25 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
 /// <param name="Count">From 1 to <see cref="Configuration.MaxWantedVoters"/>.</param>
 public sealed record WantedVotersChange(int Count) : MembershipChange;
 
-/// <summary>Promotes a learner to a voter. The promotion is refused if the learner has not caught up with the leader's log.</summary>
+/// <summary>
+/// Promotes a learner to a voter. The promotion is refused if the learner has not caught up with the leader's log.
+/// </summary>
 /// <param name="Force">Promotes the learner even if its memory is too small for the store.</param>
 public sealed record LearnerPromotion(NodeId Id, bool Force = false) : MembershipChange;
 
 /// <summary>Removes a member. The removed member's id is never reused.</summary>
-/// <param name="Force">Removes the member even if too few of the remaining voters are responding to form a quorum.</param>
+/// <param name="Force">
+/// Removes the member even if too few of the remaining voters are responding to form a quorum.
+/// </param>
 public sealed record MemberRemoval(NodeId Id, bool Force) : MembershipChange;
 
 /// <summary>Changes a member's name, addresses or placement; a null argument leaves that field unchanged.</summary>
-/// <param name="Instance">The data directory to bind the member's id to. The update is refused if the id is already bound to another directory.</param>
-public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance) : MembershipChange
+/// <param name="Instance">
+/// The data directory to bind the member's id to. The update is refused if the id is already bound to another
+/// directory.
+/// </param>
+public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance)
+    : MembershipChange
 {
     /// <summary>The new name. A member that was added only by its address gets a name when it starts.</summary>
     public string? Name { get; init; }
@@ -48,8 +70,10 @@ public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? Client
     /// <summary>The new zone and leader priority.</summary>
     public Placement? Placement { get; init; }
 
-    /// <summary>True to make a learner a read replica; false changes nothing. A voter cannot become a read replica, and neither can a learner that will replace
-    /// a voter.</summary>
+    /// <summary>
+    /// True to make a learner a read replica; false changes nothing. A voter cannot become a read replica, and neither
+    /// can a learner that will replace a voter.
+    /// </summary>
     public bool MakesReadReplica { get; init; }
 }
 
@@ -65,8 +89,10 @@ public enum MembershipStatus
     /// <summary>This node is not the leader, or is transferring leadership.</summary>
     NotLeader,
 
-    /// <summary>This leader has committed no entry in its term, so it cannot know whether an earlier change is committed (thesis §4.1 and its correction of
-    /// July 2015).</summary>
+    /// <summary>
+    /// This leader has committed no entry in its term, so it cannot know whether an earlier change is committed (thesis
+    /// §4.1 and its correction of July 2015).
+    /// </summary>
     TermNotCommitted,
 
     /// <summary>Another change is in progress, or the learner has not reported its memory yet.</summary>

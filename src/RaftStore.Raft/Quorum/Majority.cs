@@ -3,16 +3,20 @@ namespace RaftStore.Raft.Quorum;
 /// <summary>Pure functions that compute majorities.</summary>
 internal static class Majority
 {
-    /// <summary>The smallest number that is more than half of <paramref name="voters"/>. Any two majorities have a voter in common, even if the number of
-    /// voters is even.</summary>
+    /// <summary>
+    /// The smallest number that is more than half of <paramref name="voters"/>. Any two majorities have a voter in
+    /// common, even if the number of voters is even.
+    /// </summary>
     public static int Of(int voters)
     {
         Invariant.Check(voters > 0, $"{voters} voters have no majority");
         return (voters / 2) + 1;
     }
 
-    /// <summary>The highest N such that a majority of the values is at least N (Figure 2: "a majority of matchIndex[i] ≥ N"). Reorders
-    /// <paramref name="values"/>.</summary>
+    /// <summary>
+    /// The highest N such that a majority of the values is at least N (Figure 2: "a majority of matchIndex[i] ≥ N").
+    /// Reorders <paramref name="values"/>.
+    /// </summary>
     public static long Reached(Span<long> values)
     {
         // Clusters are small, so an insertion sort beats anything more general.

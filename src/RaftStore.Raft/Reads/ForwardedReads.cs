@@ -11,7 +11,10 @@ internal sealed class ForwardedReads(CoreState state)
     /// <summary>The number of reads waiting for a response.</summary>
     public int Count => _pending.Count;
 
-    /// <summary>Asks <paramref name="leader"/> for a read index. Fails the read at once if there is no leader or too many reads wait.</summary>
+    /// <summary>
+    /// Asks <paramref name="leader"/> for a read index. Fails the read at once if there is no leader or too many reads
+    /// wait.
+    /// </summary>
     public void Request(ReadId id, NodeId leader)
     {
         if (leader.IsNone || _pending.Count >= state.Options.MaxPendingReads)
@@ -44,12 +47,17 @@ internal sealed class ForwardedReads(CoreState state)
         }
     }
 
-    /// <summary>Fails reads that have waited for half the minimum election timeout. The ReadIndex request or its response was probably lost, so the caller
-    /// retries the read with a new id. A working leader responds within one round trip.</summary>
+    /// <summary>
+    /// Fails reads that have waited for half the minimum election timeout. The ReadIndex request or its response was
+    /// probably lost, so the caller retries the read with a new id. A working leader responds within one round trip.
+    /// </summary>
     public void FailOverdue()
     {
         int overdue = 0;
-        while (overdue < _pending.Count && state.NowMs - _pending[overdue].RequestedMs > state.Options.MinElectionTimeoutMs / 2)
+        while (
+            overdue < _pending.Count
+            && state.NowMs - _pending[overdue].RequestedMs > state.Options.MinElectionTimeoutMs / 2
+        )
         {
             Fail(_pending[overdue].Id);
             overdue++;
@@ -58,7 +66,9 @@ internal sealed class ForwardedReads(CoreState state)
         _pending.RemoveRange(0, overdue);
     }
 
-    /// <summary>Fails all pending reads, because the leader that received the requests is no longer this node's leader.</summary>
+    /// <summary>
+    /// Fails all pending reads, because the leader that received the requests is no longer this node's leader.
+    /// </summary>
     public void FailAll()
     {
         foreach (PendingRead pending in _pending)

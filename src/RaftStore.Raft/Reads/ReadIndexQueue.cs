@@ -5,9 +5,11 @@ namespace RaftStore.Raft.Reads;
 /// <param name="Index">The commit index when the read's round began.</param>
 internal readonly record struct LeaderConfirmedRead(NodeId From, ReadId Id, long Index);
 
-/// <summary>The reads that are waiting for this leader to confirm its leadership (thesis §6.4). A read joins the first round that starts after the read
-/// arrived. A read never joins a running round: that round's responses may predate the election of a newer leader. A read is confirmed once a majority responds
-/// to its round or to a later round.</summary>
+/// <summary>
+/// The reads that are waiting for this leader to confirm its leadership (thesis §6.4). A read joins the first round
+/// that starts after the read arrived. A read never joins a running round: that round's responses may predate the
+/// election of a newer leader. A read is confirmed once a majority responds to its round or to a later round.
+/// </summary>
 internal sealed class ReadIndexQueue(int maxReads)
 {
     private readonly List<LeaderConfirmedRead> _waiting = [];
@@ -19,7 +21,9 @@ internal sealed class ReadIndexQueue(int maxReads)
     /// <summary>The number of waiting reads.</summary>
     public int Count => _waiting.Count + _inRound.Count;
 
-    /// <summary>True if reads are waiting for a new heartbeat round, and no read is still waiting for an earlier round.</summary>
+    /// <summary>
+    /// True if reads are waiting for a new heartbeat round, and no read is still waiting for an earlier round.
+    /// </summary>
     public bool WantsRound => _waiting.Count > 0 && _inRound.Count == 0;
 
     /// <summary>Adds a read.</summary>
@@ -48,9 +52,11 @@ internal sealed class ReadIndexQueue(int maxReads)
         return position >= 0;
     }
 
-    /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. The commit index may be out of
-    /// date until an entry of this term is committed, so pass null until then. If <paramref name="readIndex"/> is null, the queued reads wait for a later
-    /// heartbeat round.</summary>
+    /// <summary>
+    /// Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads.
+    /// The commit index may be out of date until an entry of this term is committed, so pass null until then. If
+    /// <paramref name="readIndex"/> is null, the queued reads wait for a later heartbeat round.
+    /// </summary>
     public void StartRound(long? readIndex)
     {
         Round++;
@@ -67,7 +73,9 @@ internal sealed class ReadIndexQueue(int maxReads)
         _waiting.Clear();
     }
 
-    /// <summary>Removes one confirmed read. <paramref name="round"/> must be a heartbeat round that a majority has acknowledged.</summary>
+    /// <summary>
+    /// Removes one confirmed read. <paramref name="round"/> must be a heartbeat round that a majority has acknowledged.
+    /// </summary>
     public bool TryTakeConfirmed(long round, out LeaderConfirmedRead read)
     {
         if (_inRound.TryPeek(out (long Round, LeaderConfirmedRead Read) first) && first.Round <= round)
@@ -80,7 +88,9 @@ internal sealed class ReadIndexQueue(int maxReads)
         return false;
     }
 
-    /// <summary>Removes one read from the queue, whether or not it is confirmed. Called when this node stops leading.</summary>
+    /// <summary>
+    /// Removes one read from the queue, whether or not it is confirmed. Called when this node stops leading.
+    /// </summary>
     public bool TryTakeAny(out LeaderConfirmedRead read)
     {
         if (TryTakeConfirmed(Round, out read))

@@ -4,11 +4,16 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Reads;
 
-/// <summary>The leader's heartbeat rounds. If a quorum acknowledges a round, this node was still the leader when the round began. Acknowledged rounds confirm
-/// reads (thesis §6.4), and give the time of the last contact with a quorum.</summary>
+/// <summary>
+/// The leader's heartbeat rounds. If a quorum acknowledges a round, this node was still the leader when the round
+/// began. Acknowledged rounds confirm reads (thesis §6.4), and give the time of the last contact with a quorum.
+/// </summary>
 internal sealed class ReadIndexRounds
 {
-    /// <summary>The number of recent heartbeat rounds whose start times are kept. A response to a forgotten round is too stale to be useful.</summary>
+    /// <summary>
+    /// The number of recent heartbeat rounds whose start times are kept. A response to a forgotten round is too stale
+    /// to be useful.
+    /// </summary>
     private const int RememberedRounds = 64;
 
     private readonly CoreState _state;
@@ -38,10 +43,15 @@ internal sealed class ReadIndexRounds
     /// <summary>Adds a read; false if too many are waiting.</summary>
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
-    /// <summary>Confirms a follower's read without a heartbeat round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
-    /// <remarks>The ReadIndex request proves that the follower was still in this term after the read began. Any new leader needs a vote from the requesting
-    /// follower or from this leader, so no newer leader existed when the read began. Without a newer leader, this leader has every write that was acknowledged
-    /// before the read began.</remarks>
+    /// <summary>
+    /// Confirms a follower's read without a heartbeat round, if the follower and this leader form a quorum, as in a
+    /// cluster of three voters.
+    /// </summary>
+    /// <remarks>
+    /// The ReadIndex request proves that the follower was still in this term after the read began. Any new leader needs
+    /// a vote from the requesting follower or from this leader, so no newer leader existed when the read began. Without
+    /// a newer leader, this leader has every write that was acknowledged before the read began.
+    /// </remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
         while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out LeaderConfirmedRead read))
@@ -51,8 +61,10 @@ internal sealed class ReadIndexRounds
     }
 
     /// <summary>Starts a round when heartbeats are due, whether or not a read is waiting.</summary>
-    /// <param name="isForReads">True if the round only confirms reads. A round that only confirms reads skips read replicas, which are not part of any
-    /// quorum.</param>
+    /// <param name="isForReads">
+    /// True if the round only confirms reads. A round that only confirms reads skips read replicas, which are not part
+    /// of any quorum.
+    /// </param>
     public void Broadcast(bool hasCommittedInTerm, bool isForReads = false)
     {
         _reads.StartRound(hasCommittedInTerm ? _state.CommitIndex : null);
@@ -95,8 +107,9 @@ internal sealed class ReadIndexRounds
 
         if (response.ReadRound >= follower.AcknowledgedRound)
         {
-            // Accept the timestamp and applied index that the follower reports, even if they are lower than in its previous response. After a restart, a node's
-            // clock may start from zero, and its applied index may be lower.
+            // Accept the timestamp and applied index that the follower reports, even if they are lower than in its
+            // previous response. After a restart, a node's clock may start from zero, and its applied index may be
+            // lower.
             follower.StampMs = response.StampMs;
             follower.AppliedIndex = response.AppliedIndex;
             follower.Inflight.ArrivedTo(response.AppliedIndex);
@@ -116,8 +129,10 @@ internal sealed class ReadIndexRounds
         return true;
     }
 
-    /// <summary>Releases each read once a majority has responded to the read's round or to a later round. The leader counts itself at once, because confirming
-    /// its own term needs no disk write.</summary>
+    /// <summary>
+    /// Releases each read once a majority has responded to the read's round or to a later round. The leader counts
+    /// itself at once, because confirming its own term needs no disk write.
+    /// </summary>
     public void ReleaseConfirmed()
     {
         long confirmed = ConfirmedRound();
@@ -149,27 +164,36 @@ internal sealed class ReadIndexRounds
         }
     }
 
-    /// <summary>The start time of the newest round that a quorum acknowledged, in monotonic milliseconds; -1 if there is none yet. Acknowledgements may arrive
-    /// much later, so they prove only that this node was the leader when the round started.</summary>
-    public long QuorumContactMs() => _replicator.ReachedByMajority(_state.NowMs, static follower => follower.ProvenContactMs);
+    /// <summary>
+    /// The start time of the newest round that a quorum acknowledged, in monotonic milliseconds; -1 if there is none
+    /// yet. Acknowledgements may arrive much later, so they prove only that this node was the leader when the round
+    /// started.
+    /// </summary>
+    public long QuorumContactMs() =>
+        _replicator.ReachedByMajority(_state.NowMs, static follower => follower.ProvenContactMs);
 
-    private long ConfirmedRound() => _replicator.ReachedByMajority(_reads.Round, static follower => follower.AcknowledgedRound);
+    private long ConfirmedRound() =>
+        _replicator.ReachedByMajority(_reads.Round, static follower => follower.AcknowledgedRound);
 
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {
-        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. A follower must not compute
-        // its staleness from an outdated commit index. Heartbeats echo the follower's timestamp only after the first commit in this term.
+        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader
+        // acknowledged. A follower must not compute its staleness from an outdated commit index. Heartbeats echo the
+        // follower's timestamp only after the first commit in this term.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;
-        _state.Output.Send(new Heartbeat(
-            _state.Id,
-            follower.Id,
-            _state.Term,
-            Math.Min(_state.CommitIndex, follower.MatchIndex),
-            _reads.Round,
-            isBound ? follower.StampMs : -1,
-            isBound ? _state.NowMs - contactMs : 0,
-            _state.CommitIndex));
+        _state.Output.Send(
+            new Heartbeat(
+                _state.Id,
+                follower.Id,
+                _state.Term,
+                Math.Min(_state.CommitIndex, follower.MatchIndex),
+                _reads.Round,
+                isBound ? follower.StampMs : -1,
+                isBound ? _state.NowMs - contactMs : 0,
+                _state.CommitIndex
+            )
+        );
     }
 }

@@ -2,8 +2,10 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>Entries prefetched from the log on disk for one lagging follower. At most twice <see cref="RaftOptions.LogFetchBytes"/> bytes are buffered, unless
-/// a single batch is larger.</summary>
+/// <summary>
+/// Entries prefetched from the log on disk for one lagging follower. At most twice
+/// <see cref="RaftOptions.LogFetchBytes"/> bytes are buffered, unless a single batch is larger.
+/// </summary>
 internal sealed class LogFetchWindow(RaftOptions options)
 {
     private RaftLog? _entries;
@@ -18,8 +20,10 @@ internal sealed class LogFetchWindow(RaftOptions options)
     /// <summary>True if the buffer is running low, so more entries should be prefetched.</summary>
     public bool IsLow => Bytes < FetchBytes;
 
-    /// <summary>The fetched entries, starting with the batch at <paramref name="index"/>; null if that batch is not buffered. Earlier entries are
-    /// released.</summary>
+    /// <summary>
+    /// The fetched entries, starting with the batch at <paramref name="index"/>; null if that batch is not buffered.
+    /// Earlier entries are released.
+    /// </summary>
     public RaftLog? From(long index)
     {
         if (_entries is not { } entries || index <= entries.Base.Index || index > entries.Last.Index)
@@ -36,7 +40,9 @@ internal sealed class LogFetchWindow(RaftOptions options)
         return entries;
     }
 
-    /// <summary>Builds a <see cref="LogFetchRequest"/>, or returns null if the same request is already in progress.</summary>
+    /// <summary>
+    /// Builds a <see cref="LogFetchRequest"/>, or returns null if the same request is already in progress.
+    /// </summary>
     public LogFetchRequest? Request(NodeId follower, long term, EntryId notAfter, long upTo)
     {
         if (_pending?.NotAfter.Index == notAfter.Index)

@@ -1,27 +1,33 @@
 namespace RaftStore.Raft.Replication;
 
 /// <summary>The leader's replication state for one follower.</summary>
-/// <remarks> Invariants: <see cref="MatchIndex"/> &lt; <see cref="NextIndex"/> ≤ last + 1, and <see cref="NextIndex"/> begins a batch. <see cref="MatchIndex"/>
-/// never decreases.
+/// <remarks> Invariants: <see cref="MatchIndex"/> &lt; <see cref="NextIndex"/> ≤ last + 1, and <see cref="NextIndex"/>
+/// begins a batch. <see cref="MatchIndex"/> never decreases.
 /// <list type="bullet">
-/// <item>Probe → Replicate: the follower accepted a probe, so its log matches the leader's log up to the probed entry.</item>
+/// <item>Probe → Replicate: the follower accepted a probe, so its log matches the leader's log up to the probed
+/// entry.</item>
 /// <item>Replicate → Probe: the follower refused a request, or the connection broke.</item>
 /// <item>Probe or Replicate → Snapshot: the follower needs entries that the log on disk no longer holds.</item>
-/// <item>Snapshot → Probe: the snapshot transfer ended, or the follower reports that it has applied the entries that the leader purged.</item> </list> An open
-/// connection may be slow, but never loses messages. The leader never resends entries just because a follower is silent. If an acknowledgement is overdue, the
-/// leader sends an empty AppendEntries to find out whether entries were lost. </remarks>
+/// <item>Snapshot → Probe: the snapshot transfer ended, or the follower reports that it has applied the entries that
+/// the leader purged.</item> </list> An open connection may be slow, but never loses messages. The leader never resends
+/// entries just because a follower is silent. If an acknowledgement is overdue, the leader sends an empty AppendEntries
+/// to find out whether entries were lost. </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
-    /// <summary>A message counts as still in transit for as long as it would take at this rate: 128 kbit/s. The rate can be this low, because a link that drops
-    /// a message also breaks its connection, which ends the wait.</summary>
+    /// <summary>
+    /// A message counts as still in transit for as long as it would take at this rate: 128 kbit/s. The rate can be this
+    /// low, because a link that drops a message also breaks its connection, which ends the wait.
+    /// </summary>
     private const int MinBytesPerMs = 16;
 
     private readonly StallTimer _stall = new();
 
-    // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null if no probe has been sent yet.
+    // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null if no probe
+    // has been sent yet.
     private (EntryId Last, long Bytes)? _probe;
 
-    // The time at which the leader began to wait for a response, and the timeout after which the leader sends an empty AppendEntries.
+    // The time at which the leader began to wait for a response, and the timeout after which the leader sends an empty
+    // AppendEntries.
     private long _awaitedSinceMs;
     private long _responseTimeoutMs = MinResponseTimeoutMs(options);
     private long _leftAtIndex = -1;
@@ -36,16 +42,22 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>matchIndex of Figure 2: the last entry known to be durable on the follower.</summary>
     public long MatchIndex { get; private set; }
 
-    /// <summary>nextIndex of Figure 2: where the next message begins. In the Replicate state, the index advances when entries are sent, without waiting for an
-    /// acknowledgement.</summary>
+    /// <summary>
+    /// nextIndex of Figure 2: where the next message begins. In the Replicate state, the index advances when entries
+    /// are sent, without waiting for an acknowledgement.
+    /// </summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>An upper bound on the term of the last entry that the follower and the leader have in common. When the leader searches its log on disk for that
-    /// entry, it skips entries with a higher term.</summary>
+    /// <summary>
+    /// An upper bound on the term of the last entry that the follower and the leader have in common. When the leader
+    /// searches its log on disk for that entry, it skips entries with a higher term.
+    /// </summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
-    /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. The frontier becomes the PrevLog of the next empty
-    /// AppendEntries.</summary>
+    /// <summary>
+    /// The last entry sent to the follower, or the PrevLog of a message without entries. The frontier becomes the
+    /// PrevLog of the next empty AppendEntries.
+    /// </summary>
     public EntryId Frontier { get; private set; }
 
     /// <summary>The entries read from the log on disk for the follower.</summary>
@@ -57,8 +69,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>The start time of the newest heartbeat round that the follower acknowledged; -1 for none. The acknowledgement proves that the follower was
-    /// still in the leader's term when the round started.</summary>
+    /// <summary>
+    /// The start time of the newest heartbeat round that the follower acknowledged; -1 for none. The acknowledgement
+    /// proves that the follower was still in the leader's term when the round started.
+    /// </summary>
     public long ProvenContactMs { get; set; } = -1;
 
     /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
@@ -67,7 +81,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>The timestamp in the follower's last heartbeat response; -1 before the first response.</summary>
     public long StampMs { get; set; } = -1;
 
-    /// <summary>The newest commit index sent to the follower. If the message with the commit index is lost, the next heartbeat repeats the index.</summary>
+    /// <summary>
+    /// The newest commit index sent to the follower. If the message with the commit index is lost, the next heartbeat
+    /// repeats the index.
+    /// </summary>
     public long SentCommitIndex { get; set; }
 
     /// <summary>The last applied index that the follower reported.</summary>
@@ -79,10 +96,14 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>False if the follower last reported that it may not lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>How long the follower has been fit to lead without interruption in this term, in milliseconds.</summary>
+    /// <summary>
+    /// How long the follower has been fit to lead without interruption in this term, in milliseconds.
+    /// </summary>
     public long HealthyMs { get; set; }
 
-    /// <summary>In the Snapshot state: the index that the follower must reach before the leader can send it entries again.</summary>
+    /// <summary>
+    /// In the Snapshot state: the index that the follower must reach before the leader can send it entries again.
+    /// </summary>
     public long LeastIndex { get; private set; }
 
     /// <summary>The last entry of the newest snapshot that the follower reported as received; 0 for none.</summary>
@@ -94,37 +115,50 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>True if the follower last reported that it is checking a complete snapshot.</summary>
     public bool IsCheckingSnapshot { get; set; }
 
-    /// <summary>True if the follower responds, but has made no progress for <see cref="RaftOptions.StallTimeoutMs"/>. A large message gets more time, unless
-    /// its connection broke.</summary>
-    public bool IsStalled => _stall.StalledMs >= options.StallTimeoutMs + (_hasReconnectedInStall ? 0 : AwaitedBytes / MinBytesPerMs);
+    /// <summary>
+    /// True if the follower responds, but has made no progress for <see cref="RaftOptions.StallTimeoutMs"/>. A large
+    /// message gets more time, unless its connection broke.
+    /// </summary>
+    public bool IsStalled =>
+        _stall.StalledMs >= options.StallTimeoutMs + (_hasReconnectedInStall ? 0 : AwaitedBytes / MinBytesPerMs);
 
     /// <summary>Like <see cref="IsStalled"/>, but without the benefit of the doubt for a large message.</summary>
     public bool MayBeStalled => _stall.StalledMs >= options.StallTimeoutMs;
 
-    // After HasApplied, entries may be unacknowledged although nothing is in flight. The next write repairs that, but an idle cluster has none.
-    private bool LacksAcknowledgement => State == ProgressState.Replicate && MatchIndex < NextIndex - 1 && _stall.StalledMs >= options.MaxElectionTimeoutMs;
+    // After HasApplied, entries may be unacknowledged although nothing is in flight. The next write repairs that, but
+    // an idle cluster has none.
+    private bool LacksAcknowledgement =>
+        State == ProgressState.Replicate
+        && MatchIndex < NextIndex - 1
+        && _stall.StalledMs >= options.MaxElectionTimeoutMs;
 
     private long AwaitedBytes => State == ProgressState.Probe ? _probe?.Bytes ?? 0 : Inflight.OldestBytes;
 
     /// <summary>True if the follower is a read replica.</summary>
     public bool IsReadReplica { get; set; }
 
-    /// <summary>How long a learner has been silent, in milliseconds. Time during which the leader's own process was paused is not counted.</summary>
+    /// <summary>
+    /// How long a learner has been silent, in milliseconds. Time during which the leader's own process was paused is
+    /// not counted.
+    /// </summary>
     public long SilentMs { get; set; }
 
     /// <summary>A learner's progress towards promotion; null for a voter.</summary>
     public CatchUpTracker? CatchUp { get; set; }
 
     /// <summary>True if a message may be sent now.</summary>
-    public bool CanSend => State switch
-    {
-        ProgressState.Probe => _probe is null,
-        ProgressState.Replicate => Inflight.BytesFree > 0,
-        ProgressState.Snapshot => false,
-        _ => throw new InvalidOperationException($"unknown state {State}"),
-    };
+    public bool CanSend =>
+        State switch
+        {
+            ProgressState.Probe => _probe is null,
+            ProgressState.Replicate => Inflight.BytesFree > 0,
+            ProgressState.Snapshot => false,
+            _ => throw new InvalidOperationException($"unknown state {State}"),
+        };
 
-    /// <summary>Called at every tick. Storing entries, applying them and receiving a snapshot all count as progress.</summary>
+    /// <summary>
+    /// Called at every tick. Storing entries, applying them and receiving a snapshot all count as progress.
+    /// </summary>
     /// <param name="isAwaited">True if the follower responds and lacks entries.</param>
     public void Tick(bool isAwaited, long elapsedMs)
     {
@@ -132,12 +166,18 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
         // A follower whose disk hangs still applies what the others have committed.
         long storedAndApplied = Math.Min(AppliedIndex, MatchIndex);
-        _stall.Tick(MatchIndex + storedAndApplied + SnapshotOffsetBytes, isExpectedToMove: isAwaited && !isChecking, elapsedMs);
+        _stall.Tick(
+            MatchIndex + storedAndApplied + SnapshotOffsetBytes,
+            isExpectedToMove: isAwaited && !isChecking,
+            elapsedMs
+        );
         _hasReconnectedInStall &= _stall.StalledMs > 0;
     }
 
     /// <summary>Records that a message was sent.</summary>
-    /// <param name="last">The last entry in the message, or the message's PrevLog if the message has no entries.</param>
+    /// <param name="last">
+    /// The last entry in the message, or the message's PrevLog if the message has no entries.
+    /// </param>
     public void Sent(EntryId last, long bytes, long nowMs)
     {
         if (State == ProgressState.Probe)
@@ -158,8 +198,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Frontier = last;
     }
 
-    /// <summary>Records that the follower acknowledged entries up to <paramref name="matchIndex"/>. An outdated response never lowers
-    /// <see cref="MatchIndex"/>.</summary>
+    /// <summary>
+    /// Records that the follower acknowledged entries up to <paramref name="matchIndex"/>. An outdated response never
+    /// lowers <see cref="MatchIndex"/>.
+    /// </summary>
     public void Accepted(long matchIndex, long nowMs)
     {
         bool advanced = matchIndex > MatchIndex;
@@ -187,10 +229,15 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>Records that a follower in the Probe state has applied <paramref name="entry"/>. A follower's log matches the leader's log up to the follower's
-    /// last applied entry, even if that entry is not durable yet.</summary>
-    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. Unacknowledged bytes still count as in
-    /// flight after a reconnect. If they did not, each reconnect would send more entries to a follower whose disk is slow.</param>
+    /// <summary>
+    /// Records that a follower in the Probe state has applied <paramref name="entry"/>. A follower's log matches the
+    /// leader's log up to the follower's last applied entry, even if that entry is not durable yet.
+    /// </summary>
+    /// <param name="unacknowledged">
+    /// The bytes that the follower has not acknowledged, as far as this leader knows. Unacknowledged bytes still count
+    /// as in flight after a reconnect. If they did not, each reconnect would send more entries to a follower whose disk
+    /// is slow.
+    /// </param>
     public void HasApplied(EntryId entry, long unacknowledged)
     {
         long index = entry.Index;
@@ -206,16 +253,22 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         NextIndex = Math.Max(NextIndex, index + 1);
     }
 
-    /// <summary>True if a follower's rejection is new, and false if it is stale. The rejected request is identified by
-    /// <paramref name="prevLogIndex"/>.</summary>
-    public bool IsRefusalNew(long prevLogIndex) => State switch
-    {
-        ProgressState.Probe => _probe is var (last, _) && (prevLogIndex == NextIndex - 1 || prevLogIndex == last.Index),
-        ProgressState.Replicate => prevLogIndex > MatchIndex && prevLogIndex < NextIndex,
-        _ => false,
-    };
+    /// <summary>
+    /// True if a follower's rejection is new, and false if it is stale. The rejected request is identified by
+    /// <paramref name="prevLogIndex"/>.
+    /// </summary>
+    public bool IsRefusalNew(long prevLogIndex) =>
+        State switch
+        {
+            ProgressState.Probe => _probe is var (last, _)
+                && (prevLogIndex == NextIndex - 1 || prevLogIndex == last.Index),
+            ProgressState.Replicate => prevLogIndex > MatchIndex && prevLogIndex < NextIndex,
+            _ => false,
+        };
 
-    /// <summary>Starts probing at <paramref name="nextIndex"/> to find where the logs match. Messages in flight count as lost.</summary>
+    /// <summary>
+    /// Starts probing at <paramref name="nextIndex"/> to find where the logs match. Messages in flight count as lost.
+    /// </summary>
     public void BecomeProbe(long nextIndex)
     {
         State = ProgressState.Probe;
@@ -225,8 +278,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Starts probing from the last entry that has neither a higher index nor a higher term than <paramref name="highest"/>. The leader searches its
-    /// log on disk for the entry to probe from.</summary>
+    /// <summary>
+    /// Starts probing from the last entry that has neither a higher index nor a higher term than
+    /// <paramref name="highest"/>. The leader searches its log on disk for the entry to probe from.
+    /// </summary>
     public void BecomeProbeNotAfter(EntryId highest)
     {
         BecomeProbe(highest.Index + 1);
@@ -234,8 +289,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Fetched.Clear();
     }
 
-    /// <summary>Enters the Snapshot state. The follower stays in the Snapshot state until it reaches <paramref name="leastIndex"/>, where the leader's log on
-    /// disk starts.</summary>
+    /// <summary>
+    /// Enters the Snapshot state. The follower stays in the Snapshot state until it reaches
+    /// <paramref name="leastIndex"/>, where the leader's log on disk starts.
+    /// </summary>
     public void BecomeSnapshot(long leastIndex)
     {
         State = ProgressState.Snapshot;
@@ -244,7 +301,9 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Records that the follower was removed from the cluster by the entry at <paramref name="index"/>.</summary>
+    /// <summary>
+    /// Records that the follower was removed from the cluster by the entry at <paramref name="index"/>.
+    /// </summary>
     public void MarkRemoved(long index, long nowMs)
     {
         if (_leftAtIndex < 0)
@@ -254,15 +313,21 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>True if the leader can stop replicating to a removed follower: the follower has applied its removal, or two maximum election timeouts have
-    /// passed since the removal.</summary>
-    public bool CanBeDropped(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
+    /// <summary>
+    /// True if the leader can stop replicating to a removed follower: the follower has applied its removal, or two
+    /// maximum election timeouts have passed since the removal.
+    /// </summary>
+    public bool CanBeDropped(long nowMs) =>
+        _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
 
     /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>
     public bool IsOverdue(long nowMs) =>
-        (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0 || LacksAcknowledgement) && nowMs - _awaitedSinceMs > _responseTimeoutMs;
+        (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0 || LacksAcknowledgement)
+        && nowMs - _awaitedSinceMs > _responseTimeoutMs;
 
-    /// <summary>Records that an empty AppendEntries was sent. The timeout doubles until the follower makes progress.</summary>
+    /// <summary>
+    /// Records that an empty AppendEntries was sent. The timeout doubles until the follower makes progress.
+    /// </summary>
     public void EmptyAppendSent(long nowMs)
     {
         _awaitedSinceMs = nowMs;
@@ -274,7 +339,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     private static long MinResponseTimeoutMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
 
-    // The follower's log matches the leader's log up to the probe's PrevLog. Any unacknowledged entries in the probe still count as in flight.
+    // The follower's log matches the leader's log up to the probe's PrevLog. Any unacknowledged entries in the probe
+    // still count as in flight.
     private void ProbeAccepted(long matchIndex)
     {
         State = ProgressState.Replicate;

@@ -7,12 +7,16 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>Replicates the leader's log. The replicator decides what to send to each follower next, and handles the responses (Figure 2, rules for leaders;
-/// thesis §3.5).</summary>
+/// <summary>
+/// Replicates the leader's log. The replicator decides what to send to each follower next, and handles the responses
+/// (Figure 2, rules for leaders; thesis §3.5).
+/// </summary>
 internal sealed class Replicator
 {
-    /// <summary>While a read replica catches up from the log on disk, its fetch size and in-flight limit are divided by this number. Read replicas get lower
-    /// limits, because many of them may be catching up at once.</summary>
+    /// <summary>
+    /// While a read replica catches up from the log on disk, its fetch size and in-flight limit are divided by this
+    /// number. Read replicas get lower limits, because many of them may be catching up at once.
+    /// </summary>
     private const int ReadReplicaDivisor = 4;
 
     private readonly CoreState _state;
@@ -20,12 +24,15 @@ internal sealed class Replicator
     private long _tickMs;
     private Progress[] _followers = [];
 
-    // The progress of the current voters and of the outgoing voters. In both arrays of voters, null stands for this node.
+    // The progress of the current voters and of the outgoing voters. In both arrays of voters, null stands for this
+    // node.
     private Progress?[] _voters = [];
     private Progress?[] _outgoing = [];
     private long[] _values = [];
 
-    /// <summary>Starts with every follower at the end of the leader's log (Figure 2: nextIndex is initialised to last + 1).</summary>
+    /// <summary>
+    /// Starts with every follower at the end of the leader's log (Figure 2: nextIndex is initialised to last + 1).
+    /// </summary>
     public Replicator(CoreState state)
     {
         _state = state;
@@ -33,10 +40,15 @@ internal sealed class Replicator
         Reconfigure();
     }
 
-    /// <summary>All other voters and learners, ordered by id. Removed members are included until they learn of their removal.</summary>
+    /// <summary>
+    /// All other voters and learners, ordered by id. Removed members are included until they learn of their removal.
+    /// </summary>
     public ReadOnlySpan<Progress> Followers => _followers;
 
-    /// <summary>True if entries have waited for <see cref="RaftOptions.StallTimeoutMs"/>, and none was committed, whatever the reason.</summary>
+    /// <summary>
+    /// True if entries have waited for <see cref="RaftOptions.StallTimeoutMs"/>, and none was committed, whatever the
+    /// reason.
+    /// </summary>
     public bool IsCommitStalled => _commit.StalledMs >= _state.Options.StallTimeoutMs;
 
     /// <summary>The follower with the given id.</summary>
@@ -56,8 +68,10 @@ internal sealed class Replicator
         return null;
     }
 
-    /// <summary>Adopts the active configuration. New members are probed from the end of the log. A removed member keeps receiving entries until it has applied
-    /// its removal.</summary>
+    /// <summary>
+    /// Adopts the active configuration. New members are probed from the end of the log. A removed member keeps
+    /// receiving entries until it has applied its removal.
+    /// </summary>
     public void Reconfigure()
     {
         Configuration configuration = _state.Configuration;
@@ -66,11 +80,16 @@ internal sealed class Replicator
         {
             if (member.Id != _state.Id)
             {
-                Progress follower = Find(member.Id) ?? new Progress(member.Id, _state.Options, _state.Log.Last.Index + 1);
-                follower.CatchUp = configuration.IsVoter(member.Id) ? null : follower.CatchUp
-                    ?? new CatchUpTracker(_state.Options, _state.Log.Last.Index, _state.NowMs);
+                Progress follower = Find(member.Id)
+                    ?? new Progress(member.Id, _state.Options, _state.Log.Last.Index + 1);
+                follower.CatchUp = configuration.IsVoter(member.Id)
+                    ? null
+                    : follower.CatchUp ?? new CatchUpTracker(_state.Options, _state.Log.Last.Index, _state.NowMs);
                 follower.IsReadReplica = member.IsReadReplica;
-                follower.Fetched.FetchBytes = Math.Max(1, _state.Options.LogFetchBytes / (member.IsReadReplica ? ReadReplicaDivisor : 1));
+                follower.Fetched.FetchBytes = Math.Max(
+                    1,
+                    _state.Options.LogFetchBytes / (member.IsReadReplica ? ReadReplicaDivisor : 1)
+                );
                 followers.Add(follower);
             }
         }
@@ -103,7 +122,9 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Stops replicating to a removed member once the member has applied its removal or has timed out.</summary>
+    /// <summary>
+    /// Stops replicating to a removed member once the member has applied its removal or has timed out.
+    /// </summary>
     public void DropRemoved()
     {
         foreach (Progress follower in _followers)
@@ -116,12 +137,17 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>The highest index that is durable on a majority, or on both majorities of a joint configuration. This node counts towards a majority only if it
-    /// is a voter.</summary>
-    public long DurableOnMajority() => ReachedByMajority(_state.Durability.DurableIndex, static follower => follower.MatchIndex);
+    /// <summary>
+    /// The highest index that is durable on a majority, or on both majorities of a joint configuration. This node
+    /// counts towards a majority only if it is a voter.
+    /// </summary>
+    public long DurableOnMajority() =>
+        ReachedByMajority(_state.Durability.DurableIndex, static follower => follower.MatchIndex);
 
-    /// <summary>The highest value that a majority of the voters has reached. In a joint configuration, a majority of the outgoing voters must also have reached
-    /// the value.</summary>
+    /// <summary>
+    /// The highest value that a majority of the voters has reached. In a joint configuration, a majority of the
+    /// outgoing voters must also have reached the value.
+    /// </summary>
     /// <param name="own">This node's own value, such as its durable index; ignored if this node is not a voter.</param>
     /// <param name="value">Gives a follower's value.</param>
     public long ReachedByMajority(long own, Func<Progress, long> value)
@@ -130,8 +156,11 @@ internal sealed class Replicator
         return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
     }
 
-    /// <summary>True if no voter's log is full, or if a majority of the voters still has log space. A follower counts as having log space only if it has
-    /// responded recently and is nearly caught up. A lagging follower needs its free space for the entries that it is missing.</summary>
+    /// <summary>
+    /// True if no voter's log is full, or if a majority of the voters still has log space. A follower counts as having
+    /// log space only if it has responded recently and is nearly caught up. A lagging follower needs its free space for
+    /// the entries that it is missing.
+    /// </summary>
     public bool HasCapacityOnMajority()
     {
         bool isAnyFull = !_state.Capacity.InLog;
@@ -143,15 +172,25 @@ internal sealed class Replicator
         return !isAnyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasLogSpace) > 0;
     }
 
-    /// <summary>True if a read replica is suspended because it is silent, or short of memory or disk space. A suspended replica receives only heartbeats, and
-    /// the leader retains no entries for it. Commits do not depend on read replicas.</summary>
-    /// <remarks>When the leader removes a silent read replica, replication to that replica stays suspended. If a read replica received the entry that removes
-    /// it, the replica would shut down instead of rejoining.</remarks>
-    public bool IsSuspended(Progress follower)
-        => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower) && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs);
+    /// <summary>
+    /// True if a read replica is suspended because it is silent, or short of memory or disk space. A suspended replica
+    /// receives only heartbeats, and the leader retains no entries for it. Commits do not depend on read replicas.
+    /// </summary>
+    /// <remarks>
+    /// When the leader removes a silent read replica, replication to that replica stays suspended. If a read replica
+    /// received the entry that removes it, the replica would shut down instead of rejoining.
+    /// </remarks>
+    public bool IsSuspended(Progress follower) =>
+        follower.IsReadReplica
+        && !(
+            follower.Capacity.IsEnough
+            && IsResponsive(follower)
+            && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs
+        );
 
     /// <summary>True if the follower sent a message within the minimum election timeout.</summary>
-    public bool IsResponsive(Progress follower) => follower.LastContactMs >= 0 && _state.NowMs - follower.LastContactMs < _state.Options.MinElectionTimeoutMs;
+    public bool IsResponsive(Progress follower) =>
+        follower.LastContactMs >= 0 && _state.NowMs - follower.LastContactMs < _state.Options.MinElectionTimeoutMs;
 
     /// <summary>Sends every follower as much as its state and window allow.</summary>
     public void SendEntries()
@@ -164,7 +203,10 @@ internal sealed class Replicator
                 continue;
             }
 
-            while (follower.CanSend && (follower.State == ProgressState.Probe || follower.NextIndex <= _state.Log.Last.Index))
+            while (
+                follower.CanSend
+                && (follower.State == ProgressState.Probe || follower.NextIndex <= _state.Log.Last.Index)
+            )
             {
                 if (!TrySend(follower))
                 {
@@ -174,8 +216,11 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. If nothing is sent,
-    /// followers learn the commit index from the next AppendEntries or from a later call to this method.</summary>
+    /// <summary>
+    /// Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted
+    /// entries. If nothing is sent, followers learn the commit index from the next AppendEntries or from a later call
+    /// to this method.
+    /// </summary>
     public void AnnounceCommit()
     {
         if (_state.CommitIndex < _state.Log.Last.Index)
@@ -193,12 +238,19 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Tells the followers if the commit index is stalled, so that they do not report themselves as ready.</summary>
+    /// <summary>
+    /// Tells the followers if the commit index is stalled, so that they do not report themselves as ready.
+    /// </summary>
     public void AnnounceStall()
     {
         foreach (Progress follower in IsCommitStalled ? Followers : [])
         {
-            _state.Output.Send(Heartbeat.OfCommit(_state.Id, follower.Id, _state.Term, _state.CommitIndex) with { IsCommitStalled = true });
+            _state.Output.Send(
+                Heartbeat.OfCommit(_state.Id, follower.Id, _state.Term, _state.CommitIndex) with
+                {
+                    IsCommitStalled = true,
+                }
+            );
         }
     }
 
@@ -210,8 +262,13 @@ internal sealed class Replicator
         RaftLog log = _state.Log;
         if (response.Success)
         {
-            if (response.MatchIndex > log.Last.Index
-                || (response.MatchIndex > log.Base.Index && log.LastBoundary(response.MatchIndex, long.MaxValue)?.Index != response.MatchIndex))
+            if (
+                response.MatchIndex > log.Last.Index
+                || (
+                    response.MatchIndex > log.Base.Index
+                    && log.LastBoundary(response.MatchIndex, long.MaxValue)?.Index != response.MatchIndex
+                )
+            )
             {
                 return false;
             }
@@ -228,8 +285,10 @@ internal sealed class Replicator
         return true;
     }
 
-    /// <summary>Called after a heartbeat response. Sends an empty AppendEntries if the follower's acknowledgement is overdue. If the follower no longer needs a
-    /// snapshot, the leader resumes probing.</summary>
+    /// <summary>
+    /// Called after a heartbeat response. Sends an empty AppendEntries if the follower's acknowledgement is overdue. If
+    /// the follower no longer needs a snapshot, the leader resumes probing.
+    /// </summary>
     public void OnHeartbeatResponse(Progress follower)
     {
         if (follower.State == ProgressState.Snapshot)
@@ -253,8 +312,10 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Called when the connection to a follower is lost or reestablished. Entries in flight to the follower are treated as lost. A snapshot transfer
-    /// needs no action here, because it resumes automatically.</summary>
+    /// <summary>
+    /// Called when the connection to a follower is lost or reestablished. Entries in flight to the follower are treated
+    /// as lost. A snapshot transfer needs no action here, because it resumes automatically.
+    /// </summary>
     public void Reconnected(Progress follower)
     {
         if (follower.State != ProgressState.Snapshot)
@@ -264,7 +325,10 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Starts probing again for the last entry that the follower shares with the leader. Messages in flight count as lost.</summary>
+    /// <summary>
+    /// Starts probing again for the last entry that the follower shares with the leader. Messages in flight count as
+    /// lost.
+    /// </summary>
     public void Probe(Progress follower)
     {
         switch (follower.State)
@@ -278,16 +342,22 @@ internal sealed class Replicator
                 follower.BecomeProbe(follower.MatchIndex + 1);
                 break;
             case ProgressState.Snapshot:
-                // Start the probe at the higher of two indexes: the snapshot's last index and the follower's applied index. The response to the probe shows
-                // whether the two logs really match.
-                ProbeNotAfter(follower, new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue));
+                // Start the probe at the higher of two indexes: the snapshot's last index and the follower's applied
+                // index. The response to the probe shows whether the two logs really match.
+                ProbeNotAfter(
+                    follower,
+                    new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue)
+                );
                 break;
             default:
                 throw new InvalidOperationException($"unknown state {follower.State}");
         }
     }
 
-    /// <summary>Handles the result of a read from the log on disk: either the requested entries, or a report that they are unavailable.</summary>
+    /// <summary>
+    /// Handles the result of a read from the log on disk: either the requested entries, or a report that they are
+    /// unavailable.
+    /// </summary>
     public void LogFetched(LogFetchResponse fetched)
     {
         if (Find(fetched.Request.Follower) is not { } follower || !follower.Fetched.TryTake(fetched))
@@ -300,18 +370,25 @@ internal sealed class Replicator
             follower.BecomeSnapshot(fetched.LogBaseIndex);
             _state.Output.Pending.SnapshotsWanted.Add(follower.Id);
         }
-        else if (follower is { State: ProgressState.Probe, CanSend: true } && follower.NextIndex == fetched.Request.NotAfter.Index + 1)
+        else if (
+            follower is { State: ProgressState.Probe, CanSend: true }
+            && follower.NextIndex == fetched.Request.NotAfter.Index + 1
+        )
         {
             follower.BecomeProbe(Math.Max(before.Index, follower.MatchIndex) + 1);
         }
     }
 
-    // If a follower has applied every entry before its NextIndex, those entries match the leader's log. A follower whose disk hangs cannot acknowledge the
-    // probe, so only its applied index shows that its log matches the leader's.
+    // If a follower has applied every entry before its NextIndex, those entries match the leader's log. A follower
+    // whose disk hangs cannot acknowledge the probe, so only its applied index shows that its log matches the leader's.
     private void ResumeAfterApplied(Progress follower)
     {
         long applied = follower.AppliedIndex;
-        if (applied >= follower.NextIndex - 1 && _state.Log.LastBoundary(applied, long.MaxValue) is { } boundary && boundary.Index == applied)
+        if (
+            applied >= follower.NextIndex - 1
+            && _state.Log.LastBoundary(applied, long.MaxValue) is { } boundary
+            && boundary.Index == applied
+        )
         {
             follower.HasApplied(boundary, follower.MatchIndex > 0 ? BytesBetween(follower.MatchIndex, applied) : 0);
         }
@@ -332,7 +409,9 @@ internal sealed class Replicator
     private long HasLogSpace(Progress follower)
     {
         bool hasResponded = _state.NowMs - follower.LastContactMs <= 3L * _state.Options.HeartbeatIntervalMs;
-        return follower.Capacity.InLog && hasResponded && !LacksMoreThan(_state.Options.MaxInflightBytes, follower) ? 1 : 0;
+        return follower.Capacity.InLog && hasResponded && !LacksMoreThan(_state.Options.MaxInflightBytes, follower)
+            ? 1
+            : 0;
     }
 
     private bool LacksMoreThan(long bytes, Progress follower)
@@ -343,7 +422,11 @@ internal sealed class Replicator
             return true;
         }
 
-        for (int position = log.Count - 1; position >= 0 && log[position].FirstIndex > follower.MatchIndex && bytes >= 0; position--)
+        for (
+            int position = log.Count - 1;
+            position >= 0 && log[position].FirstIndex > follower.MatchIndex && bytes >= 0;
+            position--
+        )
         {
             bytes -= log[position].LengthBytes;
         }
@@ -361,11 +444,12 @@ internal sealed class Replicator
         return Majority.Reached(_values.AsSpan(0, voters.Length));
     }
 
-    // The hint in a rejection is the follower's last entry that could match the leader's log. The next probe starts at the leader's last entry that has neither
-    // a higher index nor a higher term than the hint. With hints, each rejected probe skips all conflicting entries of a term, in either the leader's log or
-    // the follower's (thesis §3.5).
-    private void BackUp(Progress follower, AppendEntriesResponse refusal)
-        => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
+    // The hint in a rejection is the follower's last entry that could match the leader's log. The next probe starts at
+    // the leader's last entry that has neither a higher index nor a higher term than the hint. With hints, each
+    // rejected probe skips all conflicting entries of a term, in either the leader's log or the follower's (thesis
+    // §3.5).
+    private void BackUp(Progress follower, AppendEntriesResponse refusal) =>
+        ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
 
     private void ProbeNotAfter(Progress follower, EntryId highest)
     {
@@ -381,16 +465,19 @@ internal sealed class Replicator
         follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
     }
 
-    // The PrevLog of an empty AppendEntries is the last entry sent to the follower. A successful response acknowledges all sent entries, and a rejection makes
-    // the leader resend the lost entries. An empty AppendEntries costs only a hundred bytes, and avoids resending entries that are merely delayed on a slow
-    // link.
+    // The PrevLog of an empty AppendEntries is the last entry sent to the follower. A successful response acknowledges
+    // all sent entries, and a rejection makes the leader resend the lost entries. An empty AppendEntries costs only a
+    // hundred bytes, and avoids resending entries that are merely delayed on a slow link.
     private void SendEmptyAppend(Progress follower)
     {
-        _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));
+        _state.Output.Send(
+            new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex)
+        );
         follower.EmptyAppendSent(_state.NowMs);
     }
 
-    // Returns the source of the follower's next entries: the in-memory log, or entries fetched from disk. Null if the entries must be read from disk first.
+    // Returns the source of the follower's next entries: the in-memory log, or entries fetched from disk. Null if the
+    // entries must be read from disk first.
     private RaftLog? LogFor(Progress follower)
     {
         RaftLog log = _state.Log;
@@ -428,14 +515,21 @@ internal sealed class Replicator
             return false;
         }
 
-        if (follower.IsReadReplica && log != _state.Log && follower.Inflight.Bytes > _state.Options.MaxInflightBytes / ReadReplicaDivisor)
+        if (
+            follower.IsReadReplica
+            && log != _state.Log
+            && follower.Inflight.Bytes > _state.Options.MaxInflightBytes / ReadReplicaDivisor
+        )
         {
             return false;
         }
 
         int position = log.PositionOf(follower.NextIndex);
         EntryId prev = position == 0 ? log.Base : log[position - 1].Last;
-        Invariant.Check(prev.Index == follower.NextIndex - 1, $"no batch begins at the next index {follower.NextIndex} of {follower.Id}");
+        Invariant.Check(
+            prev.Index == follower.NextIndex - 1,
+            $"no batch begins at the next index {follower.NextIndex} of {follower.Id}"
+        );
         int count = CountThatFits(log, follower, position, out long bytes);
         if (count == 0 && position < log.Count)
         {
@@ -448,8 +542,16 @@ internal sealed class Replicator
             batches[i] = log[position + i];
         }
 
-        _state.Output.Send(new AppendEntries(
-            _state.Id, follower.Id, _state.Term, prev, ImmutableCollectionsMarshal.AsImmutableArray(batches), _state.CommitIndex));
+        _state.Output.Send(
+            new AppendEntries(
+                _state.Id,
+                follower.Id,
+                _state.Term,
+                prev,
+                ImmutableCollectionsMarshal.AsImmutableArray(batches),
+                _state.CommitIndex
+            )
+        );
         follower.Sent(count == 0 ? prev : batches[^1].Last, bytes, _state.NowMs);
         follower.SentCommitIndex = _state.CommitIndex;
         return true;
@@ -463,7 +565,10 @@ internal sealed class Replicator
         while (position + count < log.Count)
         {
             int length = log[position + count].LengthBytes;
-            bool fits = count > 0 ? bytes + length <= freeBytes : follower.Inflight.Count == 0 || length <= follower.Inflight.BytesFree;
+            bool fits =
+                count > 0
+                    ? bytes + length <= freeBytes
+                    : follower.Inflight.Count == 0 || length <= follower.Inflight.BytesFree;
             if (!fits)
             {
                 break;

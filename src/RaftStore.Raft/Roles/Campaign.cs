@@ -4,7 +4,10 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The logic shared by pre-votes and elections. A campaign sends a request to every other voter, and retries until it wins or times out.</summary>
+/// <summary>
+/// The logic shared by pre-votes and elections. A campaign sends a request to every other voter, and retries until it
+/// wins or times out.
+/// </summary>
 internal sealed class Campaign
 {
     private readonly CoreState _state;
@@ -40,7 +43,10 @@ internal sealed class Campaign
         }
     }
 
-    /// <summary>Resends the request to voters that have not responded, so that one lost message does not cost a whole election (thesis §3.3).</summary>
+    /// <summary>
+    /// Resends the request to voters that have not responded, so that one lost message does not cost a whole election
+    /// (thesis §3.3).
+    /// </summary>
     public void RetryWhenDue()
     {
         if (_state.NowMs >= _nextRequestMs)

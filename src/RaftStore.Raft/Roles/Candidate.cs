@@ -3,8 +3,11 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Campaigns in a new term (thesis §3.4). The candidate waits until its own vote is durable before it counts that vote or sends any request. If its
-/// vote were not durable, the node could crash and then vote for another node in the same term.</summary>
+/// <summary>
+/// Campaigns in a new term (thesis §3.4). The candidate waits until its own vote is durable before it counts that vote
+/// or sends any request. If its vote were not durable, the node could crash and then vote for another node in the same
+/// term.
+/// </summary>
 internal sealed class Candidate : Role
 {
     private readonly Campaign _campaign;
@@ -15,7 +18,13 @@ internal sealed class Candidate : Role
     public Candidate(CoreState state, bool isTransfer = false)
         : base(state)
     {
-        _campaign = new Campaign(state, voter => new VoteRequest(State.Id, voter, State.Term, State.Log.Last, isTransfer));
+        _campaign = new Campaign(state, voter => new VoteRequest(
+            State.Id,
+            voter,
+            State.Term,
+            State.Log.Last,
+            isTransfer
+        ));
     }
 
     public override RaftRole Kind => RaftRole.Candidate;

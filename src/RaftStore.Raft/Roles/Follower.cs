@@ -5,7 +5,9 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Follows the leader of its term, or waits for a leader (Figure 2, rules for followers, and AppendEntries, receiver).</summary>
+/// <summary>
+/// Follows the leader of its term, or waits for a leader (Figure 2, rules for followers, and AppendEntries, receiver).
+/// </summary>
 internal sealed class Follower(CoreState state) : Role(state)
 {
     private readonly ForwardedReads _reads = new(state);
@@ -15,14 +17,16 @@ internal sealed class Follower(CoreState state) : Role(state)
     // This log is known to match the leader's log up to this index; 0 before the first matching AppendEntries.
     private long _matchIndex;
 
-    // The highest commit index that this leader has reported. The leader's commit index may exceed this node's last index.
+    // The highest commit index that this leader has reported. The leader's commit index may exceed this node's last
+    // index.
     private long _leaderCommit;
 
-    // The commit index at which this leader last announced a stall; -1 for none. A stall ends when the commit index moves.
+    // The commit index at which this leader last announced a stall; -1 for none. A stall ends when the commit index
+    // moves.
     private long _stalledCommit = -1;
 
-    // The PrevLogIndex of a request that still needs a success response; -1 for none. A success response to one AppendEntries also acknowledges all earlier
-    // ones.
+    // The PrevLogIndex of a request that still needs a success response; -1 for none. A success response to one
+    // AppendEntries also acknowledges all earlier ones.
     private long _ackPrevLogIndex = -1;
     private long _ackMatchIndex;
 
@@ -30,29 +34,36 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override NodeId LeaderId => _leader;
 
-    public override bool IsInContactWithLeader => _leaderContactMs >= 0 && State.NowMs - _leaderContactMs < State.Options.MinElectionTimeoutMs;
+    public override bool IsInContactWithLeader =>
+        _leaderContactMs >= 0 && State.NowMs - _leaderContactMs < State.Options.MinElectionTimeoutMs;
 
     public override bool IsCommitStalled => _stalledCommit == _leaderCommit;
 
     public override int ReadsWaiting => _reads.Count;
 
-    public override long DueMs => _leader.IsNone || _reads.Count > 0 ? State.NowMs : Math.Min(State.Election.DueMs, State.LeaderSilence.DueMs);
+    public override long DueMs =>
+        _leader.IsNone || _reads.Count > 0 ? State.NowMs : Math.Min(State.Election.DueMs, State.LeaderSilence.DueMs);
 
-    /// <summary>Resumes following the previous leader after a failover is abandoned. If the leader stays silent, this node campaigns after the normal election
-    /// timeout.</summary>
-    public static Follower Resume(CoreState state, NodeId leader) => new(state) { _leader = leader, _leaderContactMs = state.LeaderSeenMs };
+    /// <summary>
+    /// Resumes following the previous leader after a failover is abandoned. If the leader stays silent, this node
+    /// campaigns after the normal election timeout.
+    /// </summary>
+    public static Follower Resume(CoreState state, NodeId leader) =>
+        new(state) { _leader = leader, _leaderContactMs = state.LeaderSeenMs };
 
     public override void Leave() => _reads.FailAll();
 
     /// <summary>Records that a message arrived from the leader of this term.</summary>
-    /// <returns>False if the sender would be a second leader in this term, in which case the caller must drop the message.</returns>
+    /// <returns>
+    /// False if the sender would be a second leader in this term, in which case the caller must drop the message.
+    /// </returns>
     public bool HeardFrom(NodeId leader)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so if two nodes claim to lead this term, one is an impostor. Switch to the sender only if the sender is a known member and
-            // the current leader is not. Never switch leaders once the log has entries of this term. The log consistency check cannot tell an impostor's
-            // entries from the real leader's.
+            // A term has one leader, so if two nodes claim to lead this term, one is an impostor. Switch to the sender
+            // only if the sender is a known member and the current leader is not. Never switch leaders once the log has
+            // entries of this term. The log consistency check cannot tell an impostor's entries from the real leader's.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -107,7 +118,8 @@ internal sealed class Follower(CoreState state) : Role(state)
                 _reads.OnResponse(response);
                 break;
             case TimeoutNow when State.IsVoter && State.MayLead && !State.IsDiskStuck:
-                // The leader is waiting for this election, so skip the pre-vote and the election timeout (thesis §3.10).
+                // The leader is waiting for this election, so skip the pre-vote and the election timeout (thesis
+                // §3.10).
                 State.Incumbent = NodeId.None;
                 return new Candidate(State, isTransfer: true);
         }
@@ -124,14 +136,23 @@ internal sealed class Follower(CoreState state) : Role(state)
             return this;
         }
 
-        // A node that is unfit to lead does not campaign. Even a node that does not campaign forgets the failed leader, so that it can grant pre-votes and
-        // queue requests for the next leader.
+        // A node that is unfit to lead does not campaign. Even a node that does not campaign forgets the failed leader,
+        // so that it can grant pre-votes and queue requests for the next leader.
         State.Evidence.Accuse(peer);
-        bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck && !State.IsDraining && !State.Backoff.HasStalled;
+        bool campaigns =
+            State.IsVoter
+            && State.MayCampaign
+            && State.Capacity.IsEnough
+            && !State.IsDiskStuck
+            && !State.IsDraining
+            && !State.Backoff.HasStalled;
         return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);
     }
 
-    /// <summary>Called when a snapshot has replaced the log. The snapshot's entries are committed, so they match the leader's log.</summary>
+    /// <summary>
+    /// Called when a snapshot has replaced the log. The snapshot's entries are committed, so they match the leader's
+    /// log.
+    /// </summary>
     public void Installed(SnapshotMetadata snapshot, bool wasReset)
     {
         _matchIndex = Math.Max(_matchIndex, snapshot.LastIncluded.Index);
@@ -141,7 +162,13 @@ internal sealed class Follower(CoreState state) : Role(state)
             return;
         }
 
-        var response = new InstallSnapshotResponse(State.Id, _leader, State.Term, snapshot.LastIncluded, snapshot.LengthBytes);
+        var response = new InstallSnapshotResponse(
+            State.Id,
+            _leader,
+            State.Term,
+            snapshot.LastIncluded,
+            snapshot.LengthBytes
+        );
         if (wasReset)
         {
             State.Output.SendAfterPersist(response);
@@ -162,8 +189,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override void FinishReady()
     {
-        // This Ready has no new disk write for the acknowledgement to wait for. Acknowledge now if the entries are durable; otherwise the response waits for
-        // the write in progress.
+        // This Ready has no new disk write for the acknowledgement to wait for. Acknowledge now if the entries are
+        // durable; otherwise the response waits for the write in progress.
         if (_ackPrevLogIndex >= 0 && State.Durability.DurableIndex >= _ackMatchIndex)
         {
             State.Output.Send(Acknowledgement());
@@ -172,7 +199,15 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private AppendEntriesResponse Acknowledgement()
     {
-        var response = new AppendEntriesResponse(State.Id, _leader, State.Term, true, _ackPrevLogIndex, _ackMatchIndex, EntryId.Zero);
+        var response = new AppendEntriesResponse(
+            State.Id,
+            _leader,
+            State.Term,
+            true,
+            _ackPrevLogIndex,
+            _ackMatchIndex,
+            EntryId.Zero
+        );
         _ackPrevLogIndex = -1;
         _ackMatchIndex = 0;
         return response;
@@ -183,8 +218,9 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         EntryId prev = append.PrevLog;
 
-        // Entries before log.Base are no longer in memory. All entries before log.Base have been applied, so they are committed and match the leader's log.
-        // Skip the log consistency check if PrevLog is before log.Base. Step 2 in Figure 2 never skips the check, because the paper's log begins at index 1.
+        // Entries before log.Base are no longer in memory. All entries before log.Base have been applied, so they are
+        // committed and match the leader's log. Skip the log consistency check if PrevLog is before log.Base. Step 2 in
+        // Figure 2 never skips the check, because the paper's log begins at index 1.
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
@@ -198,7 +234,8 @@ internal sealed class Follower(CoreState state) : Role(state)
             return;
         }
 
-        // Acknowledge only PrevLog and the entries in this request, even if the log has more: the request may be stale (thesis §3.5).
+        // Acknowledge only PrevLog and the entries in this request, even if the log has more: the request may be stale
+        // (thesis §3.5).
         long matchIndex = append.Batches.IsDefaultOrEmpty ? prev.Index : append.Batches[^1].LastIndex;
         _matchIndex = Math.Max(_matchIndex, matchIndex);
         _ackPrevLogIndex = prev.Index;
@@ -206,8 +243,10 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(append.LeaderCommit);
     }
 
-    /// <summary>Adopts the leader's commit index, capped at the last entry known to match the leader's log. Entries can be committed before they are on this
-    /// node's disk, so a node whose disk hangs still serves reads.</summary>
+    /// <summary>
+    /// Adopts the leader's commit index, capped at the last entry known to match the leader's log. Entries can be
+    /// committed before they are on this node's disk, so a node whose disk hangs still serves reads.
+    /// </summary>
     public void LearnCommit(long leaderCommit)
     {
         _leaderCommit = Math.Max(_leaderCommit, leaderCommit);
@@ -238,8 +277,9 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         if (batch.FirstIndex <= log.Base.Index)
         {
-            // Entries up to log.Base are committed and no longer in memory. The batch is a duplicate if its last entry is log.Base or an earlier entry. A batch
-            // with entries on both sides of log.Base is invalid, because log.Base is always the last entry of a batch.
+            // Entries up to log.Base are committed and no longer in memory. The batch is a duplicate if its last entry
+            // is log.Base or an earlier entry. A batch with entries on both sides of log.Base is invalid, because
+            // log.Base is always the last entry of a batch.
             return batch.LastIndex < log.Base.Index || batch.Last == log.Base;
         }
 
@@ -261,7 +301,9 @@ internal sealed class Follower(CoreState state) : Role(state)
         }
 
         (long termBefore, long clusterTimeBefore) =
-            position == 0 ? (log.Base.Term, log.BaseClusterTimeMs) : (log[position - 1].Term, log[position - 1].ClusterTimeMs);
+            position == 0
+                ? (log.Base.Term, log.BaseClusterTimeMs)
+                : (log[position - 1].Term, log[position - 1].ClusterTimeMs);
         if (batch.Term < termBefore || batch.ClusterTimeMs < clusterTimeBefore)
         {
             return false;
@@ -278,11 +320,17 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private void OnHeartbeat(Heartbeat heartbeat)
     {
-        // A heartbeat has no log consistency check. The leader caps a heartbeat's LeaderCommit at the last entry that this node acknowledged in this term.
-        // Entries acknowledged in this term are never truncated in this term, so they can be missing only if the disk has lost them.
+        // A heartbeat has no log consistency check. The leader caps a heartbeat's LeaderCommit at the last entry that
+        // this node acknowledged in this term. Entries acknowledged in this term are never truncated in this term, so
+        // they can be missing only if the disk has lost them.
         if (heartbeat.LeaderCommit > State.Durability.DurableIndex)
         {
-            throw new LostEntriesException(heartbeat.From, State.Term, heartbeat.LeaderCommit, State.Durability.DurableIndex);
+            throw new LostEntriesException(
+                heartbeat.From,
+                State.Term,
+                heartbeat.LeaderCommit,
+                State.Durability.DurableIndex
+            );
         }
 
         State.CommitTo(heartbeat.LeaderCommit);
@@ -295,14 +343,27 @@ internal sealed class Follower(CoreState state) : Role(state)
 
         if (heartbeat.EchoedStampMs >= 0 && heartbeat.EchoedStampMs <= State.NowMs && heartbeat.QuorumAgeMs >= 0)
         {
-            State.Staleness.Offer(heartbeat.EchoedStampMs - heartbeat.QuorumAgeMs, heartbeat.CommitAtEcho, State.Log.AppliedIndex);
+            State.Staleness.Offer(
+                heartbeat.EchoedStampMs - heartbeat.QuorumAgeMs,
+                heartbeat.CommitAtEcho,
+                State.Log.AppliedIndex
+            );
         }
 
-        State.Output.Send(new HeartbeatResponse(State.Id, heartbeat.From, State.Term, heartbeat.ReadRound, State.NowMs, State.Log.AppliedIndex)
-        {
-            Capacity = State.Capacity,
-            MayLead = State.MayLead,
-        });
+        State.Output.Send(
+            new HeartbeatResponse(
+                State.Id,
+                heartbeat.From,
+                State.Term,
+                heartbeat.ReadRound,
+                State.NowMs,
+                State.Log.AppliedIndex
+            )
+            {
+                Capacity = State.Capacity,
+                MayLead = State.MayLead,
+            }
+        );
     }
 
     private void OnInstallSnapshot(InstallSnapshot chunk)
@@ -313,8 +374,17 @@ internal sealed class Follower(CoreState state) : Role(state)
         bool needsFile = !State.MayLead && !State.Capacity.InLog;
         if (State.CommitIndex >= snapshot.LastIncluded.Index && !needsFile)
         {
-            // This node has already committed everything in the snapshot. Do not install the snapshot, because it would replace the state with an older one.
-            State.Output.Send(new InstallSnapshotResponse(State.Id, chunk.From, State.Term, snapshot.LastIncluded, snapshot.LengthBytes));
+            // This node has already committed everything in the snapshot. Do not install the snapshot, because it would
+            // replace the state with an older one.
+            State.Output.Send(
+                new InstallSnapshotResponse(
+                    State.Id,
+                    chunk.From,
+                    State.Term,
+                    snapshot.LastIncluded,
+                    snapshot.LengthBytes
+                )
+            );
             return;
         }
 

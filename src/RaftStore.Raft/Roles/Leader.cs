@@ -37,8 +37,10 @@ internal sealed class Leader : Role
         _noOpIndex = state.Log.Last.Index + 1;
     }
 
-    /// <summary>The highest log index that all followers have stored. Read replicas are ignored while replication to them is suspended, or while they catch up
-    /// from the log on disk.</summary>
+    /// <summary>
+    /// The highest log index that all followers have stored. Read replicas are ignored while replication to them is
+    /// suspended, or while they catch up from the log on disk.
+    /// </summary>
     public long ReplicatedIndex
     {
         get
@@ -46,7 +48,10 @@ internal sealed class Leader : Role
             long index = State.Log.Last.Index;
             foreach (Progress follower in _replicator.Followers)
             {
-                if (!follower.IsReadReplica || (follower.NextIndex > State.Log.Base.Index && !_replicator.IsSuspended(follower)))
+                if (
+                    !follower.IsReadReplica
+                    || (follower.NextIndex > State.Log.Base.Index && !_replicator.IsSuspended(follower))
+                )
                 {
                     index = Math.Min(index, follower.MatchIndex);
                 }
@@ -60,7 +65,10 @@ internal sealed class Leader : Role
 
     public override NodeId LeaderId => State.Id;
 
-    /// <summary>True while this leader is in contact with a quorum. While it has a quorum, the leader ignores other nodes' campaigns (thesis §4.2.3).</summary>
+    /// <summary>
+    /// True while this leader is in contact with a quorum. While it has a quorum, the leader ignores other nodes'
+    /// campaigns (thesis §4.2.3).
+    /// </summary>
     public override bool IsInContactWithLeader => HasQuorumContact();
 
     public override bool IsCommitStalled => _replicator.IsCommitStalled;
@@ -82,13 +90,20 @@ internal sealed class Leader : Role
     public bool IsEstablished => State.Log.AppliedIndex >= _noOpIndex;
 
     // When this leader steps down, unless it hears from more followers.
-    private long QuorumLostMs => _replicator.ReachedByMajority(State.NowMs, _contactMs) + State.Options.MinElectionTimeoutMs;
+    private long QuorumLostMs =>
+        _replicator.ReachedByMajority(State.NowMs, _contactMs) + State.Options.MinElectionTimeoutMs;
 
-    // An entry of this term is committed, so the commit index now covers everything that earlier leaders acknowledged (thesis §6.4).
+    // An entry of this term is committed, so the commit index now covers everything that earlier leaders acknowledged
+    // (thesis §6.4).
     private bool HasCommittedInTerm => State.CommitIndex >= _noOpIndex;
 
-    // A new leader resumes the cluster's clock from the timestamp of the last batch in its log. Cluster time does not advance while there is no leader.
-    private long ClusterTimeMs => Math.Max(State.Log.LastClusterTimeMs, _clusterTimeAtElectionMs + (Math.Max(State.NowMs, State.ProposalTimeMs) - _electedMs));
+    // A new leader resumes the cluster's clock from the timestamp of the last batch in its log. Cluster time does not
+    // advance while there is no leader.
+    private long ClusterTimeMs =>
+        Math.Max(
+            State.Log.LastClusterTimeMs,
+            _clusterTimeAtElectionMs + (Math.Max(State.NowMs, State.ProposalTimeMs) - _electedMs)
+        );
 
     public override void Enter()
     {
@@ -110,7 +125,8 @@ internal sealed class Leader : Role
 
     public override Role Tick()
     {
-        // Check-quorum (thesis §6.2): a leader that cannot reach a majority steps down, so that clients do not wait and others can be elected.
+        // Check-quorum (thesis §6.2): a leader that cannot reach a majority steps down, so that clients do not wait and
+        // others can be elected.
         if (!HasQuorumContact())
         {
             return StepDown(StepDownReason.NoQuorum);
@@ -118,7 +134,8 @@ internal sealed class Leader : Role
 
         State.LeaderSeenMs = State.NowMs;
 
-        // A leader whose disk hangs cannot count towards a commit quorum. Transfer leadership, unless this node is the only voter.
+        // A leader whose disk hangs cannot count towards a commit quorum. Transfer leadership, unless this node is the
+        // only voter.
         if (State.IsDiskStuck && !State.Configuration.IsSoleVoter(State.Id))
         {
             _transfer.SendTimeoutNowToBest();
@@ -175,8 +192,8 @@ internal sealed class Leader : Role
                 _replicator.OnHeartbeatResponse(follower);
                 break;
             case InstallSnapshotResponse response when response.LastIncluded.Index <= State.Log.Last.Index:
-                // The snapshot sender reports when the transfer ends. When an InstallSnapshot response arrives, the leader only records the follower's
-                // progress.
+                // The snapshot sender reports when the transfer ends. When an InstallSnapshot response arrives, the
+                // leader only records the follower's progress.
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
                 follower.SnapshotOffsetBytes = response.NextOffsetBytes;
                 follower.IsCheckingSnapshot = response.IsChecking;
@@ -219,14 +236,19 @@ internal sealed class Leader : Role
         _transfer.Advance();
     }
 
-    public override ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ReadOnlySpan<EntryOrigin> origins, long lengthBytes)
+    public override ProposeResult Propose(
+        ReadOnlySpan<ReadOnlyMemory<byte>> commands,
+        ReadOnlySpan<EntryOrigin> origins,
+        long lengthBytes
+    )
     {
         if (!_transfer.Target.IsNone)
         {
             return new ProposeResult(ProposeStatus.NotLeader, 0, 0);
         }
 
-        // Ignore MaxUnappliedBytes when all entries are applied, so that even an oversized proposal is eventually accepted.
+        // Ignore MaxUnappliedBytes when all entries are applied, so that even an oversized proposal is eventually
+        // accepted.
         if (State.Log.UnappliedBytes > 0 && State.Log.UnappliedBytes + lengthBytes > State.Options.MaxUnappliedBytes)
         {
             return new ProposeResult(ProposeStatus.Overloaded, 0, 0);
@@ -236,7 +258,14 @@ internal sealed class Leader : Role
         while (!commands.IsEmpty)
         {
             EntryId first = new(State.Log.Last.Index + 1, State.Term);
-            EntryBatch batch = EntryBatch.Seal(first, ClusterTimeMs, EntryKind.Command, commands, EntryBatch.SealBytes, origins);
+            EntryBatch batch = EntryBatch.Seal(
+                first,
+                ClusterTimeMs,
+                EntryKind.Command,
+                commands,
+                EntryBatch.SealBytes,
+                origins
+            );
             State.Append(batch);
             commands = commands[batch.Count..];
             origins = origins.IsEmpty ? origins : origins[batch.Count..];
@@ -293,8 +322,10 @@ internal sealed class Leader : Role
         }
     }
 
-    /// <summary>Milliseconds since a quorum last confirmed this leader. The leader's applied state is stale by at most this many milliseconds. Returns -1 if no
-    /// quorum has responded yet, or if this node has not applied all committed entries.</summary>
+    /// <summary>
+    /// Milliseconds since a quorum last confirmed this leader. The leader's applied state is stale by at most this many
+    /// milliseconds. Returns -1 if no quorum has responded yet, or if this node has not applied all committed entries.
+    /// </summary>
     public long QuorumAgeMs(long nowMs)
     {
         if (FreshAsOfMs() is not (>= 0 and long asOfMs))
@@ -313,29 +344,47 @@ internal sealed class Leader : Role
         {
             if (member.Id == State.Id)
             {
-                members.Add(new MemberProgress(member.Id, State.Durability.DurableIndex, ProgressState.Replicate, 0, State.Log.AppliedIndex, false)
-                {
-                    Capacity = State.Capacity,
-                });
+                members.Add(
+                    new MemberProgress(
+                        member.Id,
+                        State.Durability.DurableIndex,
+                        ProgressState.Replicate,
+                        0,
+                        State.Log.AppliedIndex,
+                        false
+                    )
+                    {
+                        Capacity = State.Capacity,
+                    }
+                );
                 continue;
             }
 
             Progress follower = _replicator[member.Id];
             long contactMs = follower.LastContactMs < 0 ? -1 : State.NowMs - follower.LastContactMs;
-            members.Add(new MemberProgress(member.Id, follower.MatchIndex, follower.State, contactMs, follower.AppliedIndex, _membership.IsCaughtUp(follower))
-            {
-                Capacity = follower.Capacity,
-                IsSuspended = _replicator.IsSuspended(follower),
-                IsStalled = follower.IsStalled,
-                SpareWait = _membership.WaitOf(member),
-            });
+            members.Add(
+                new MemberProgress(
+                    member.Id,
+                    follower.MatchIndex,
+                    follower.State,
+                    contactMs,
+                    follower.AppliedIndex,
+                    _membership.IsCaughtUp(follower)
+                )
+                {
+                    Capacity = follower.Capacity,
+                    IsSuspended = _replicator.IsSuspended(follower),
+                    IsStalled = follower.IsStalled,
+                    SpareWait = _membership.WaitOf(member),
+                }
+            );
         }
 
         return members;
     }
 
-    // Figure 2, last rule for leaders: only entries of the current term are committed by counting replicas; all earlier entries are then committed with them
-    // (thesis §3.6.2 and its Figure 3.7).
+    // Figure 2, last rule for leaders: only entries of the current term are committed by counting replicas; all earlier
+    // entries are then committed with them (thesis §3.6.2 and its Figure 3.7).
     private void AdvanceCommit()
     {
         long index = _replicator.DurableOnMajority();
@@ -345,15 +394,24 @@ internal sealed class Leader : Role
         }
     }
 
-    // Return -1 (unknown) until all committed entries are applied, because a busy leader may apply writes later than its followers do.
-    private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
+    // Return -1 (unknown) until all committed entries are applied, because a busy leader may apply writes later than
+    // its followers do.
+    private long FreshAsOfMs() =>
+        IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
     private bool HasQuorumContact() => State.NowMs < QuorumLostMs;
 
     private void Append(Configuration configuration)
     {
         ReadOnlyMemory<byte> payload = ConfigurationCodec.Encode(configuration);
-        State.Append(EntryBatch.Seal(new EntryId(State.Log.Last.Index + 1, State.Term), ClusterTimeMs, EntryKind.Configuration, [payload]));
+        State.Append(
+            EntryBatch.Seal(
+                new EntryId(State.Log.Last.Index + 1, State.Term),
+                ClusterTimeMs,
+                EntryKind.Configuration,
+                [payload]
+            )
+        );
         _replicator.Reconfigure();
     }
 
@@ -364,9 +422,10 @@ internal sealed class Leader : Role
         return new Follower(State);
     }
 
-    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner that won an election steps down once the first entry of its term is
-    // committed. A leader that is not a voter does not count towards the commit quorum. Before stepping down, the leader sends TimeoutNow to the best voter, so
-    // that the cluster need not wait for an election timeout.
+    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner that won an election steps
+    // down once the first entry of its term is committed. A leader that is not a voter does not count towards the
+    // commit quorum. Before stepping down, the leader sends TimeoutNow to the best voter, so that the cluster need not
+    // wait for an election timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

@@ -4,8 +4,11 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Transfers leadership (thesis §3.10): the leader stops accepting proposals, sends the target the rest of the log, and asks the target to campaign at
-/// once. If no other leader appears within a minimum election timeout plus two round trips, the transfer is aborted.</summary>
+/// <summary>
+/// Transfers leadership (thesis §3.10): the leader stops accepting proposals, sends the target the rest of the log, and
+/// asks the target to campaign at once. If no other leader appears within a minimum election timeout plus two round
+/// trips, the transfer is aborted.
+/// </summary>
 internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 {
     private readonly LeadershipPolicy _policy = new(state, replicator);
@@ -44,7 +47,9 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         return TransferStatus.Started;
     }
 
-    /// <summary>Asks the target to campaign once it has the whole log, and aborts the transfer at the deadline.</summary>
+    /// <summary>
+    /// Asks the target to campaign once it has the whole log, and aborts the transfer at the deadline.
+    /// </summary>
     public void Advance()
     {
         if (Target.IsNone)
@@ -75,8 +80,10 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Asks the best voter to campaign at once, because this leader is stepping down. No committed entry can be lost, because a voter that lacks
-    /// committed entries cannot win the election.</summary>
+    /// <summary>
+    /// Asks the best voter to campaign at once, because this leader is stepping down. No committed entry can be lost,
+    /// because a voter that lacks committed entries cannot win the election.
+    /// </summary>
     public void SendTimeoutNowToBest()
     {
         if (_policy.Best(StepDownReason.Transfer) is { } successor)
@@ -85,8 +92,10 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Asks a voter to campaign at once, if this leader's entries reach no majority and the others can do without it. An ordinary transfer would fail,
-    /// because its target must first receive the whole log.</summary>
+    /// <summary>
+    /// Asks a voter to campaign at once, if this leader's entries reach no majority and the others can do without it.
+    /// An ordinary transfer would fail, because its target must first receive the whole log.
+    /// </summary>
     /// <returns>True if this leader must step down.</returns>
     public bool TryEndStall()
     {
@@ -103,10 +112,15 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
     {
         Target = target;
         state.StepDownReason = reason;
-        state.LastTransfer = new TransferAttempt(reason, target, state.RoundTrips.AtLeastMs, state.RoundTrips.ReportOf(target)?.RoundTripMs ?? -1);
+        state.LastTransfer = new TransferAttempt(
+            reason,
+            target,
+            state.RoundTrips.AtLeastMs,
+            state.RoundTrips.ReportOf(target)?.RoundTripMs ?? -1
+        );
 
-        // A transfer takes two round trips. The first round trip replicates the rest of the log, and the second carries TimeoutNow and the target's vote
-        // request.
+        // A transfer takes two round trips. The first round trip replicates the rest of the log, and the second carries
+        // TimeoutNow and the target's vote request.
         _deadlineMs = state.NowMs + state.Options.MinElectionTimeoutMs + (2 * Math.Max(0, state.RoundTrips.AtLeastMs));
         _isTimeoutNowSent = false;
     }

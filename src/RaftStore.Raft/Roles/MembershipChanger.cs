@@ -5,12 +5,16 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The leader's side of membership changes (thesis ch. 4). This class validates requests, leaves joint configurations, promotes learners that have
-/// caught up, and replaces dead voters by spares.</summary>
+/// <summary>
+/// The leader's side of membership changes (thesis ch. 4). This class validates requests, leaves joint configurations,
+/// promotes learners that have caught up, and replaces dead voters by spares.
+/// </summary>
 internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 {
-    /// <summary>A silent spare stays for at least this many milliseconds, even with a shorter grace period. A node is added before it runs, and on an
-    /// overloaded machine it has taken seven seconds to start.</summary>
+    /// <summary>
+    /// A silent spare stays for at least this many milliseconds, even with a shorter grace period. A node is added
+    /// before it runs, and on an overloaded machine it has taken seven seconds to start.
+    /// </summary>
     private const long MinSpareSilenceMs = 10_000;
 
     private readonly SparePolicy _spares = new(state, replicator);
@@ -24,12 +28,18 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     /// <summary>True if no change is in progress: the active configuration is committed and not joint.</summary>
     private bool IsSettled => !Current.IsJoint && state.ConfigurationIndex <= state.CommitIndex;
 
-    private bool HasMaxReadReplicas => Current.Learners.Count(learner => learner.IsReadReplica) >= Configuration.MaxReadReplicas;
+    private bool HasMaxReadReplicas =>
+        Current.Learners.Count(learner => learner.IsReadReplica) >= Configuration.MaxReadReplicas;
 
     /// <summary>Computes the configuration that results from a requested change.</summary>
     /// <param name="hasCommittedInTerm">Whether an entry of the leader's term is committed.</param>
-    /// <returns>The status, the new configuration (null if there is nothing to append), and the affected member.</returns>
-    public (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MembershipChange change, bool hasCommittedInTerm)
+    /// <returns>
+    /// The status, the new configuration (null if there is nothing to append), and the affected member.
+    /// </returns>
+    public (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(
+        MembershipChange change,
+        bool hasCommittedInTerm
+    )
     {
         if (!hasCommittedInTerm)
         {
@@ -47,14 +57,24 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             LearnerPromotion promote => Decide(promote),
             MemberRemoval remove => Decide(remove),
             MemberUpdate update => Decide(update),
-            WantedVotersChange wanted when wanted.Count == Current.WantedVoters => (MembershipStatus.Unchanged, null, NodeId.None),
-            WantedVotersChange wanted => (MembershipStatus.Appended, Current.WithWantedVoters(wanted.Count), NodeId.None),
+            WantedVotersChange wanted when wanted.Count == Current.WantedVoters => (
+                MembershipStatus.Unchanged,
+                null,
+                NodeId.None
+            ),
+            WantedVotersChange wanted => (
+                MembershipStatus.Appended,
+                Current.WithWantedVoters(wanted.Count),
+                NodeId.None
+            ),
             _ => throw new InvalidOperationException($"unknown change {change}"),
         };
     }
 
-    /// <summary>The next automatic change: leaving a committed joint configuration, promoting a learner, or removing a dead spare or a silent read replica.
-    /// Null if no change is due.</summary>
+    /// <summary>
+    /// The next automatic change: leaving a committed joint configuration, promoting a learner, or removing a dead
+    /// spare or a silent read replica. Null if no change is due.
+    /// </summary>
     public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
@@ -91,13 +111,15 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             if (Current.IsLearner(follower.Id))
             {
                 follower.SilentMs = replicator.IsResponsive(follower) ? 0 : follower.SilentMs + elapsedMs;
-                _expired ??= follower.IsReadReplica && follower.SilentMs >= state.Options.ReadReplicaTimeoutMs ? follower : null;
+                _expired ??=
+                    follower.IsReadReplica && follower.SilentMs >= state.Options.ReadReplicaTimeoutMs ? follower : null;
             }
         }
     }
 
     /// <summary>True if the learner responds and has caught up, so that promoting it would not delay commits.</summary>
-    public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && replicator.IsResponsive(follower);
+    public bool IsCaughtUp(Progress follower) =>
+        follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && replicator.IsResponsive(follower);
 
     /// <summary>Why a member, if it is a spare, has no place among the voters.</summary>
     public SpareWait WaitOf(Member member) => member.IsSpare ? _spares.FindPlace(member, out _) : SpareWait.None;
@@ -123,9 +145,10 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         return next is null || replaced.IsNone ? next : WithSuccessorsAsSpares(replaced, next);
     }
 
-    // An operator may have announced another successor for the dead voter. That learner has come too late, and must not become one voter too many.
-    private static Configuration WithSuccessorsAsSpares(NodeId replaced, Configuration next)
-        => next.Map(member => member.Replaces == replaced && member.AutoPromote ? member with { IsSpare = true } : member);
+    // An operator may have announced another successor for the dead voter. That learner has come too late, and must not
+    // become one voter too many.
+    private static Configuration WithSuccessorsAsSpares(NodeId replaced, Configuration next) =>
+        next.Map(member => member.Replaces == replaced && member.AutoPromote ? member with { IsSpare = true } : member);
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(LearnerAddition add)
     {
@@ -142,7 +165,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         bool autoPromote = add.AutoPromote && !add.IsReadReplica;
         bool isSpare = add.IsSpare && autoPromote;
         NodeId replaces = add.Replaces;
-        foreach (Member member in Current.Members.Where(member => member.Id != add.Replaces && IsTaken(member, add.Name, add.PeerAddress)))
+        foreach (
+            Member member in Current.Members.Where(member =>
+                member.Id != add.Replaces && IsTaken(member, add.Name, add.PeerAddress)
+            )
+        )
         {
             // A new machine often gets the name or the address of the one that it succeeds.
             if (!isSpare || !Current.IsVoter(member.Id) || !_spares.IsDead(member.Id))
@@ -173,7 +200,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         Configuration next = Current.WithLearner(learner);
         if (isSpare && Current.WantedVoters == 1 && add.ExpectedVoters > 1)
         {
-            // A restored or recovered cluster begins with one voter. Only the nodes that join it know how large it should be.
+            // A restored or recovered cluster begins with one voter. Only the nodes that join it know how large it
+            // should be.
             next = next.WithWantedVoters(add.ExpectedVoters);
         }
 
@@ -214,7 +242,9 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         }
 
         NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != replaced), learner.Id];
-        return CanCommit(voters) ? (MembershipStatus.Appended, Current.Enter(voters)) : (MembershipStatus.WouldLoseQuorum, null);
+        return CanCommit(voters)
+            ? (MembershipStatus.Appended, Current.Enter(voters))
+            : (MembershipStatus.WouldLoseQuorum, null);
     }
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MemberRemoval remove)
@@ -235,10 +265,12 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NoVoterLeft, null, remove.Id);
         }
 
-        // A removal requires the Force flag if too few of the remaining voters could store a put. Force is also required if only one voter would remain,
-        // because that voter's failure would stop the cluster.
+        // A removal requires the Force flag if too few of the remaining voters could store a put. Force is also
+        // required if only one voter would remain, because that voter's failure would stop the cluster.
         bool isRisky = voters.Length == 1 || voters.Count(CanStorePuts) < Majority.Of(voters.Length);
-        return isRisky && !remove.Force ? (MembershipStatus.WouldLoseQuorum, null, remove.Id) : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
+        return isRisky && !remove.Force
+            ? (MembershipStatus.WouldLoseQuorum, null, remove.Id)
+            : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
     }
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MemberUpdate update)
@@ -267,7 +299,12 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         {
             // A spare may already share its address with a dead voter.
             bool takesAddress = other.PeerAddress == update.PeerAddress && update.PeerAddress != member.PeerAddress;
-            if (other.Id != update.Id && other.Id != member.Replaces && other.Replaces != update.Id && (takesAddress || other.Name == update.Name))
+            if (
+                other.Id != update.Id
+                && other.Id != member.Replaces
+                && other.Replaces != update.Id
+                && (takesAddress || other.Name == update.Name)
+            )
             {
                 return (MembershipStatus.NameOrAddressTaken, null, other.Id);
             }
@@ -285,17 +322,26 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             AutoPromote = member.AutoPromote && !update.MakesReadReplica,
             IsSpare = member.IsSpare && !update.MakesReadReplica,
         };
-        return updated == member ? (MembershipStatus.Unchanged, null, update.Id) : (MembershipStatus.Appended, Current.With(updated), update.Id);
+        return updated == member
+            ? (MembershipStatus.Unchanged, null, update.Id)
+            : (MembershipStatus.Appended, Current.With(updated), update.Id);
     }
 
-    private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
-        || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
+    private static bool IsTaken(Member member, string name, string peerAddress) =>
+        member.Name == name || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
 
-    // True if a majority of the given voters can store an entry. Without that, a membership change might commit and then leave the cluster stuck.
+    // True if a majority of the given voters can store an entry. Without that, a membership change might commit and
+    // then leave the cluster stuck.
     private bool CanCommit(NodeId[] voters) => voters.Count(CanAppend) >= Majority.Of(voters.Length);
 
-    private bool CanStorePuts(NodeId voter) => CanAppend(voter) && (replicator.Find(voter)?.Capacity ?? state.Capacity).InLog;
+    private bool CanStorePuts(NodeId voter) =>
+        CanAppend(voter) && (replicator.Find(voter)?.Capacity ?? state.Capacity).InLog;
 
-    private bool CanAppend(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { MayBeStalled: false } follower
-        && replicator.IsResponsive(follower) && !state.Evidence.HasDisconnectedSince(voter, follower.LastContactMs));
+    private bool CanAppend(NodeId voter) =>
+        voter == state.Id
+        || (
+            replicator.Find(voter) is { MayBeStalled: false } follower
+            && replicator.IsResponsive(follower)
+            && !state.Evidence.HasDisconnectedSince(voter, follower.LastContactMs)
+        );
 }

@@ -3,8 +3,10 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Asks the voters whether this node could win an election, before any term is raised (thesis §9.6). Pre-voting keeps a node that is partitioned from
-/// the leader from disrupting the cluster.</summary>
+/// <summary>
+/// Asks the voters whether this node could win an election, before any term is raised (thesis §9.6). Pre-voting keeps a
+/// node that is partitioned from the leader from disrupting the cluster.
+/// </summary>
 internal abstract class PreCandidate : Role
 {
     protected PreCandidate(CoreState state)
@@ -43,8 +45,9 @@ internal abstract class PreCandidate : Role
         switch (message)
         {
             case PreVoteResponse { VoteGranted: true } response:
-                // A rejected PreVote is retried, because the voter may not have noticed yet that the leader has failed. The tally does not record rejections,
-                // so a voter that rejected the PreVote is asked again after one heartbeat interval.
+                // A rejected PreVote is retried, because the voter may not have noticed yet that the leader has failed.
+                // The tally does not record rejections, so a voter that rejected the PreVote is asked again after one
+                // heartbeat interval.
                 Campaign.Tally.OnResponse(response.From, granted: true);
                 return HasWon ? new Candidate(State) : this;
             case ReadIndexRequest request:

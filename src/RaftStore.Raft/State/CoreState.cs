@@ -4,8 +4,10 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>The state that all roles share (Figure 2, state on all servers). Roles change the state only through this class's methods, so every change reaches
-/// the disk.</summary>
+/// <summary>
+/// The state that all roles share (Figure 2, state on all servers). Roles change the state only through this class's
+/// methods, so every change reaches the disk.
+/// </summary>
 internal sealed class CoreState
 {
     private readonly ConfigurationLog _configurations;
@@ -23,14 +25,20 @@ internal sealed class CoreState
             _configurations.Appended(batch);
         }
 
-        Invariant.Check(Log.Last.Term <= HardState.Term, $"the log ends in {Log.Last}, above the durable term {HardState.Term}");
+        Invariant.Check(
+            Log.Last.Term <= HardState.Term,
+            $"the log ends in {Log.Last}, above the durable term {HardState.Term}"
+        );
         Durability = new DurabilityTracker(Log.Last.Index);
         Output = new ReadyBuilder(Durability, Log.Last.Index);
         CommitIndex = initial.Base.Index;
         CommitTo(initial.CommitIndex);
         Staleness = new StalenessTracker(initial.NowMs);
         LeaderSeenMs = initial.NowMs;
-        Invariant.Check(initial.Applied.Index <= CommitIndex, $"entry {initial.Applied} is applied, but only {CommitIndex} is committed");
+        Invariant.Check(
+            initial.Applied.Index <= CommitIndex,
+            $"entry {initial.Applied} is applied, but only {CommitIndex} is committed"
+        );
         if (initial.Applied.Index > Log.AppliedIndex)
         {
             ApplyTo(initial.Applied.Index);
@@ -59,17 +67,22 @@ internal sealed class CoreState
     /// <summary>True if this node is a read replica in the active configuration.</summary>
     public bool IsReadReplica => Configuration.IsReadReplica(Id);
 
-    /// <summary>True if this node may campaign: it is a voter, or it might be the only node that can win an election. A non-voter that campaigns does not count
-    /// its own vote; if elected, it transfers leadership as soon as it can.</summary>
+    /// <summary>
+    /// True if this node may campaign: it is a voter, or it might be the only node that can win an election. A
+    /// non-voter that campaigns does not count its own vote; if elected, it transfers leadership as soon as it can.
+    /// </summary>
     public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
 
-    // True while this node's removal is uncommitted, so the node is still a voter in the last committed configuration (thesis §4.2.2 and its Figure 4.6).
+    // True while this node's removal is uncommitted, so the node is still a voter in the last committed configuration
+    // (thesis §4.2.2 and its Figure 4.6).
     private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
 
-    // A learner campaigns as a last resort, after a long time without a leader. If a voter's log has an uncommitted entry that promotes the learner, that voter
-    // needs the learner's vote. If the learner's log is newer, the learner refuses its vote, and the voters may be unable to elect a leader. Read replicas are
-    // never promoted, so they never need to campaign.
-    private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id) && !IsReadReplica;
+    // A learner campaigns as a last resort, after a long time without a leader. If a voter's log has an uncommitted
+    // entry that promotes the learner, that voter needs the learner's vote. If the learner's log is newer, the learner
+    // refuses its vote, and the voters may be unable to elect a leader. Read replicas are never promoted, so they never
+    // need to campaign.
+    private bool IsLastResort =>
+        IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id) && !IsReadReplica;
 
     public HardState HardState { get; private set; }
 
@@ -93,8 +106,10 @@ internal sealed class CoreState
     /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
     public TransferAttempt? LastTransfer { get; set; }
 
-    /// <summary>The leader that this node has followed in this term; none once that leader transfers leadership. If the term ends without a transfer, the
-    /// leader has failed.</summary>
+    /// <summary>
+    /// The leader that this node has followed in this term; none once that leader transfers leadership. If the term
+    /// ends without a transfer, the leader has failed.
+    /// </summary>
     public NodeId Incumbent { get; set; }
 
     /// <summary>True once the process is about to stop.</summary>
@@ -104,7 +119,9 @@ internal sealed class CoreState
 
     public LeaderSilenceTimer LeaderSilence { get; }
 
-    /// <summary>The last entry known to be committed; always the end of a batch, and never past the last entry.</summary>
+    /// <summary>
+    /// The last entry known to be committed; always the end of a batch, and never past the last entry.
+    /// </summary>
     public long CommitIndex { get; private set; }
 
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
@@ -113,32 +130,44 @@ internal sealed class CoreState
     /// <inheritdoc cref="Core.RaftNode.ProposalTimeMs"/>
     public long ProposalTimeMs { get; set; }
 
-    /// <summary>The time of the last message from the leader, in monotonic milliseconds. A leader stores the time of its last contact with a quorum here. Until
-    /// the node has heard from a leader, the value is the node's start time.</summary>
+    /// <summary>
+    /// The time of the last message from the leader, in monotonic milliseconds. A leader stores the time of its last
+    /// contact with a quorum here. Until the node has heard from a leader, the value is the node's start time.
+    /// </summary>
     public long LeaderSeenMs { get; set; }
 
-    /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
+    /// <summary>
+    /// True if there has been no leader for twice the longest election timeout: an ordinary election would have
+    /// succeeded by now.
+    /// </summary>
     public bool IsLongWithoutLeader => NowMs - LeaderSeenMs > 2L * Options.MaxElectionTimeoutMs;
 
     /// <summary>True if this node is allowed to campaign and to lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>Why this node last stopped leading. A leader may set this property while it still leads, for example when it starts a leadership
-    /// transfer.</summary>
+    /// <summary>
+    /// Why this node last stopped leading. A leader may set this property while it still leads, for example when it
+    /// starts a leadership transfer.
+    /// </summary>
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>Whether this node has log space and memory left.</summary>
     public Capacity Capacity { get; set; } = Capacity.Enough;
 
-    /// <summary>Says whether a learner has enough memory for the store; the result is null while that is unknown.</summary>
+    /// <summary>
+    /// Says whether a learner has enough memory for the store; the result is null while that is unknown.
+    /// </summary>
     public Func<NodeId, bool?> CanHoldStore { get; set; } = static _ => true;
 
     /// <summary>The number of invalid messages that were dropped.</summary>
     public long DroppedMessages { get; set; }
 
-    /// <summary>True if the disk has completed nothing for the maximum election timeout. A node with a stuck disk neither leads nor campaigns, because it could
-    /// not even persist its vote.</summary>
-    public bool IsDiskStuck => Durability.StalledSinceMs is >= 0 and long since && NowMs - since > Options.MaxElectionTimeoutMs;
+    /// <summary>
+    /// True if the disk has completed nothing for the maximum election timeout. A node with a stuck disk neither leads
+    /// nor campaigns, because it could not even persist its vote.
+    /// </summary>
+    public bool IsDiskStuck =>
+        Durability.StalledSinceMs is >= 0 and long since && NowMs - since > Options.MaxElectionTimeoutMs;
 
     /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
     public long Truncations { get; private set; }
@@ -152,10 +181,15 @@ internal sealed class CoreState
         Persist(new HardState(term, NodeId.None));
     }
 
-    /// <summary>Grants this node's vote in the current term (thesis §3.4: first come, first served, one per term).</summary>
+    /// <summary>
+    /// Grants this node's vote in the current term (thesis §3.4: first come, first served, one per term).
+    /// </summary>
     public void Vote(NodeId candidate)
     {
-        Invariant.Check(HardState.VotedFor.IsNone || HardState.VotedFor == candidate, $"a second vote in term {Term}: {HardState.VotedFor}, then {candidate}");
+        Invariant.Check(
+            HardState.VotedFor.IsNone || HardState.VotedFor == candidate,
+            $"a second vote in term {Term}: {HardState.VotedFor}, then {candidate}"
+        );
         if (HardState.VotedFor != candidate)
         {
             Persist(HardState with { VotedFor = candidate });
@@ -171,11 +205,16 @@ internal sealed class CoreState
         Output.Persist(batch);
     }
 
-    /// <summary>Removes the entries from <paramref name="index"/> onwards, because they conflict with the leader's.</summary>
+    /// <summary>
+    /// Removes the entries from <paramref name="index"/> onwards, because they conflict with the leader's.
+    /// </summary>
     /// <exception cref="RaftInvariantException">One of the entries to remove is already committed.</exception>
     public void TruncateFrom(long index)
     {
-        Invariant.Check(index > CommitIndex, $"entries from {index} onwards cannot be removed: {CommitIndex} is committed");
+        Invariant.Check(
+            index > CommitIndex,
+            $"entries from {index} onwards cannot be removed: {CommitIndex} is committed"
+        );
         Truncations++;
         Log.TruncateFrom(index);
         _configurations.TruncatedFrom(index);
@@ -183,9 +222,13 @@ internal sealed class CoreState
         Output.Truncate(index);
     }
 
-    /// <summary>Marks entries up to <paramref name="index"/> committed. The commit index never decreases. If the given index is inside a batch, the commit
-    /// index advances only to the end of the previous batch.</summary>
-    /// <remarks>Only the leader of the current term may compute a commit index by counting replicas (thesis §3.6.2).</remarks>
+    /// <summary>
+    /// Marks entries up to <paramref name="index"/> committed. The commit index never decreases. If the given index is
+    /// inside a batch, the commit index advances only to the end of the previous batch.
+    /// </summary>
+    /// <remarks>
+    /// Only the leader of the current term may compute a commit index by counting replicas (thesis §3.6.2).
+    /// </remarks>
     public void CommitTo(long index)
     {
         if (index > CommitIndex)
@@ -194,20 +237,30 @@ internal sealed class CoreState
         }
     }
 
-    /// <summary>True if <paramref name="id"/> is a member of any known configuration, active or not, and <see cref="IsRemoved"/> is false.</summary>
+    /// <summary>
+    /// True if <paramref name="id"/> is a member of any known configuration, active or not, and <see cref="IsRemoved"/>
+    /// is false.
+    /// </summary>
     public bool Knows(NodeId id) => _configurations.Knows(id) && !IsRemoved(id);
 
-    /// <summary>True if the member's removal is committed. Once a majority has the entry that removes a member, that member can no longer win an
-    /// election.</summary>
+    /// <summary>
+    /// True if the member's removal is committed. Once a majority has the entry that removes a member, that member can
+    /// no longer win an election.
+    /// </summary>
     public bool IsRemoved(NodeId id) => ConfigurationAt(CommitIndex).WasRemoved(id);
 
-    /// <summary>The configuration as of the given log index. The given index must be at least this node's applied index.</summary>
+    /// <summary>
+    /// The configuration as of the given log index. The given index must be at least this node's applied index.
+    /// </summary>
     public Configuration ConfigurationAt(long index) => _configurations.At(index);
 
     /// <summary>The batch after the given entry, if it may be applied. Otherwise null.</summary>
-    /// <remarks>A committed entry can be applied before it is durable here. A committed entry is on a majority of disks, so it survives even if this node
-    /// crashes. This node still acknowledges only entries that are on its own disk.</remarks>
-    public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex ? Log[Log.PositionOf(afterIndex + 1)] : null;
+    /// <remarks>
+    /// A committed entry can be applied before it is durable here. A committed entry is on a majority of disks, so it
+    /// survives even if this node crashes. This node still acknowledges only entries that are on its own disk.
+    /// </remarks>
+    public EntryBatch? NextToApply(long afterIndex) =>
+        afterIndex < CommitIndex ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
     /// <summary>Records that the disk has finished the given request and all earlier requests.</summary>
     public void Persisted(PersistToken token)
@@ -216,8 +269,10 @@ internal sealed class CoreState
         Log.Evict(Durability.DurableIndex);
     }
 
-    /// <summary>Records that all entries up to <paramref name="index"/> are applied, or covered by a snapshot that replaced the state. The index must be the
-    /// end of a batch.</summary>
+    /// <summary>
+    /// Records that all entries up to <paramref name="index"/> are applied, or covered by a snapshot that replaced the
+    /// state. The index must be the end of a batch.
+    /// </summary>
     /// <param name="replicatedIndex">Every follower has the entries up to this index; 0 if unknown.</param>
     public void ApplyTo(long index, long replicatedIndex = 0)
     {
@@ -229,8 +284,10 @@ internal sealed class CoreState
     }
 
     /// <summary>Installs a snapshot, and discards the log entries that the snapshot covers.</summary>
-    /// <returns>True if the log did not contain the snapshot's last entry and was discarded entirely. False if the entries after the snapshot were
-    /// kept.</returns>
+    /// <returns>
+    /// True if the log did not contain the snapshot's last entry and was discarded entirely. False if the entries after
+    /// the snapshot were kept.
+    /// </returns>
     public bool Install(SnapshotMetadata snapshot)
     {
         EntryId last = snapshot.LastIncluded;
@@ -243,7 +300,8 @@ internal sealed class CoreState
         }
         else
         {
-            // Discard the whole log (thesis §5.3). Disk writes in progress belong to the old log, so they must not advance the durable index.
+            // Discard the whole log (thesis §5.3). Disk writes in progress belong to the old log, so they must not
+            // advance the durable index.
             Truncations++;
             Durability.Truncated(last.Index + 1);
             Durability.Covered(last.Index);
@@ -255,7 +313,8 @@ internal sealed class CoreState
         return !keepsSuffix;
     }
 
-    // Marks the entries up to index as durable because a durable snapshot contains them, even if the log on disk does not.
+    // Marks the entries up to index as durable because a durable snapshot contains them, even if the log on disk does
+    // not.
     private void Cover(long index)
     {
         Durability.Covered(index);

@@ -1,13 +1,21 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Decides when a node without a leader campaigns. Each timeout is chosen at random, so that split votes do not repeat (thesis §3.4).</summary>
+/// <summary>
+/// Decides when a node without a leader campaigns. Each timeout is chosen at random, so that split votes do not repeat
+/// (thesis §3.4).
+/// </summary>
 internal sealed class ElectionTimer(RaftOptions options, CoreState state)
 {
-    /// <summary>How many times in a row a node that is unfit to lead postpones its campaign. The node campaigns eventually, because the cluster needs a leader
-    /// even if no node is fit.</summary>
+    /// <summary>
+    /// How many times in a row a node that is unfit to lead postpones its campaign. The node campaigns eventually,
+    /// because the cluster needs a leader even if no node is fit.
+    /// </summary>
     private const int MaxYields = 2;
 
-    /// <summary>See <see cref="RaftOptions.ShortensFirstElection"/>. By default, the shortened timeout is still two to four heartbeat intervals.</summary>
+    /// <summary>
+    /// See <see cref="RaftOptions.ShortensFirstElection"/>. By default, the shortened timeout is still two to four
+    /// heartbeat intervals.
+    /// </summary>
     private const int RestartDivisor = 5;
 
     private readonly Prng _prng = new(options.Seed);
@@ -27,7 +35,9 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
         Wait();
     }
 
-    /// <summary>Postpones this node's campaign by one election timeout, so that another node can campaign first.</summary>
+    /// <summary>
+    /// Postpones this node's campaign by one election timeout, so that another node can campaign first.
+    /// </summary>
     /// <returns>False if the node has already postponed its campaign <see cref="MaxYields"/> times in a row.</returns>
     public bool TryYield()
     {
@@ -47,5 +57,6 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     /// <summary>Shortens the running timeout of a node that has just restarted.</summary>
     public void Shorten() => _deadlineMs = state.NowMs + ((_deadlineMs - state.NowMs) / RestartDivisor);
 
-    private void Wait() => _deadlineMs = state.NowMs + _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs);
+    private void Wait() =>
+        _deadlineMs = state.NowMs + _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs);
 }

@@ -6,8 +6,11 @@ namespace RaftStore.Raft.State;
 /// <param name="send">Sends a message.</param>
 public sealed class HeldMessages(Action<Message> send)
 {
-    /// <summary>Maximum number of held messages. This many messages accumulate only if the disk hangs. At the limit, a new message replaces the newest held
-    /// message. Replacing a held message loses little: nearly all are acknowledgements, and each acknowledgement implies the earlier ones.</summary>
+    /// <summary>
+    /// Maximum number of held messages. This many messages accumulate only if the disk hangs. At the limit, a new
+    /// message replaces the newest held message. Replacing a held message loses little: nearly all are
+    /// acknowledgements, and each acknowledgement implies the earlier ones.
+    /// </summary>
     public const int MaxCount = 256;
 
     private readonly List<HeldMessage> _held = [];
@@ -33,8 +36,11 @@ public sealed class HeldMessages(Action<Message> send)
         }
     }
 
-    /// <summary>Sends the messages that waited for this write or an earlier one. Call this once the write is durable. Responses from earlier terms are dropped,
-    /// because they may acknowledge entries that were since replaced, or grant a vote that was never written.</summary>
+    /// <summary>
+    /// Sends the messages that waited for this write or an earlier one. Call this once the write is durable. Responses
+    /// from earlier terms are dropped, because they may acknowledge entries that were since replaced, or grant a vote
+    /// that was never written.
+    /// </summary>
     public void Persisted(PersistToken token, long currentTerm)
     {
         if (token.Value <= _durable.Value)

@@ -1,25 +1,37 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Keeps leadership from flapping. Tracks why this node recently lost leadership, and delays further transfers accordingly.</summary>
+/// <summary>
+/// Keeps leadership from flapping. Tracks why this node recently lost leadership, and delays further transfers
+/// accordingly.
+/// </summary>
 internal sealed class LeadershipBackoff(CoreState state)
 {
     /// <summary>The longest backoff. If a fault keeps recurring, leadership changes are about this far apart.</summary>
     public const long MaxDelayMs = 320_000;
 
-    /// <summary>The backoff resets this long after the last loss of leadership. The reset period must exceed the longest backoff, or the backoff would reset
-    /// while the node is still waiting.</summary>
+    /// <summary>
+    /// The backoff resets this long after the last loss of leadership. The reset period must exceed the longest
+    /// backoff, or the backoff would reset while the node is still waiting.
+    /// </summary>
     public const long MemoryMs = 2 * MaxDelayMs;
 
-    /// <summary>How long a higher-priority voter must be healthy before it takes over. Without this delay, a node that keeps crashing would become the leader
-    /// after every restart.</summary>
+    /// <summary>
+    /// How long a higher-priority voter must be healthy before it takes over. Without this delay, a node that keeps
+    /// crashing would become the leader after every restart.
+    /// </summary>
     private const long MinReturnDelayMs = 10_000;
 
-    /// <summary>After a manual transfer, how long this node waits before it uses its priority to regain leadership. An operator who moved leadership away from
-    /// a node needs time to stop that node.</summary>
+    /// <summary>
+    /// After a manual transfer, how long this node waits before it uses its priority to regain leadership. An operator
+    /// who moved leadership away from a node needs time to stop that node.
+    /// </summary>
     private const long RequestedReturnDelayMs = 30_000;
 
-    /// <summary>How long a leader must be slow before it transfers. Latency reports from the other voters arrive late, by one round trip plus two probe
-    /// intervals. If all links slow down, the leader seems to be the only slow node until the other voters' latency reports arrive.</summary>
+    /// <summary>
+    /// How long a leader must be slow before it transfers. Latency reports from the other voters arrive late, by one
+    /// round trip plus two probe intervals. If all links slow down, the leader seems to be the only slow node until the
+    /// other voters' latency reports arrive.
+    /// </summary>
     private const long MinSlowDelayMs = 2_000;
 
     private long _lossDelayMs;
@@ -28,15 +40,22 @@ internal sealed class LeadershipBackoff(CoreState state)
     private bool _hasLedWell;
     private bool _hasStalled;
 
-    /// <summary>True if this node recently stepped down because its entries reached no majority. The node then lets the others campaign first. Otherwise it
-    /// would often win again, because it has the longest log.</summary>
+    /// <summary>
+    /// True if this node recently stepped down because its entries reached no majority. The node then lets the others
+    /// campaign first. Otherwise it would often win again, because it has the longest log.
+    /// </summary>
     public bool HasStalled => _hasStalled && state.NowMs < _forgetAtMs;
 
-    /// <summary>How many milliseconds this node must be healthy before it may take over from a lower-priority leader.</summary>
+    /// <summary>
+    /// How many milliseconds this node must be healthy before it may take over from a lower-priority leader.
+    /// </summary>
     public long ReturnDelayMs => state.NowMs < _forgetAtMs ? _returnDelayMs : MinReturnDelayMs;
 
-    /// <summary>How long this node must be slow as leader before it transfers, in milliseconds. A node that becomes slow every time it leads waits longer
-    /// before each transfer. If a node is slow whenever it leads, the cause is probably the workload, and any other leader would be just as slow.</summary>
+    /// <summary>
+    /// How long this node must be slow as leader before it transfers, in milliseconds. A node that becomes slow every
+    /// time it leads waits longer before each transfer. If a node is slow whenever it leads, the cause is probably the
+    /// workload, and any other leader would be just as slow.
+    /// </summary>
     public long SlowDelayMs { get; private set; } = MinSlowDelayMs;
 
     /// <summary>Records that this node has led for a while without being slow.</summary>

@@ -3,8 +3,11 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Builds the next <see cref="Ready"/>. Only this class decides whether a message is sent at once or held until a disk write completes. No message is
-/// sent before its sender's term and vote are durable (Figure 2: "updated on stable storage before responding to RPCs").</summary>
+/// <summary>
+/// Builds the next <see cref="Ready"/>. Only this class decides whether a message is sent at once or held until a disk
+/// write completes. No message is sent before its sender's term and vote are durable (Figure 2: "updated on stable
+/// storage before responding to RPCs").
+/// </summary>
 internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
 {
     private List<EntryBatch> _batches = [];
@@ -15,20 +18,24 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     // The last index of the log on disk, once all pending requests are done.
     private long _requestedIndex = lastIndex;
 
-    // The builder alternates between two Ready objects, so that inputs can arrive while the caller is still working on the previous Ready.
+    // The builder alternates between two Ready objects, so that inputs can arrive while the caller is still working on
+    // the previous Ready.
     private Ready _taken = new();
 
     /// <summary>The work gathered so far.</summary>
     public Ready Pending { get; private set; } = new();
 
     /// <summary>True if the next <see cref="Ready"/> has work for the disk.</summary>
-    public bool NeedsDisk => _hardState is not null || _resetTo is not null || _truncateFrom is not null || _batches.Count > 0;
+    public bool NeedsDisk =>
+        _hardState is not null || _resetTo is not null || _truncateFrom is not null || _batches.Count > 0;
 
     /// <summary>True if the newest term and vote are durable.</summary>
     public bool IsHardStateDurable => _hardState is null && durability.IsHardStateDurable;
 
-    /// <summary>Sends a message as soon as its sender's term and vote are durable, which is nearly always at once. Pending writes of log entries do not delay
-    /// the message.</summary>
+    /// <summary>
+    /// Sends a message as soon as its sender's term and vote are durable, which is nearly always at once. Pending
+    /// writes of log entries do not delay the message.
+    /// </summary>
     public void Send(Message message)
     {
         if (IsHardStateDurable)
@@ -42,7 +49,9 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         }
     }
 
-    /// <summary>Sends a message once the next persist request is durable. Only allowed if <see cref="NeedsDisk"/>.</summary>
+    /// <summary>
+    /// Sends a message once the next persist request is durable. Only allowed if <see cref="NeedsDisk"/>.
+    /// </summary>
     public void SendAfterPersist(Message message)
     {
         Invariant.Check(NeedsDisk, $"{message} waits for the disk, but nothing is to be written");
@@ -55,8 +64,10 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     /// <summary>Records that a batch was appended to the log.</summary>
     public void Persist(EntryBatch batch) => _batches.Add(batch);
 
-    /// <summary>Records that the entries from <paramref name="index"/> onwards were removed from the log. A truncation must begin at the first entry of a
-    /// batch.</summary>
+    /// <summary>
+    /// Records that the entries from <paramref name="index"/> onwards were removed from the log. A truncation must
+    /// begin at the first entry of a batch.
+    /// </summary>
     public void Truncate(long index)
     {
         int keep = _batches.Count;

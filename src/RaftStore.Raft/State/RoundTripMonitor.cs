@@ -5,19 +5,26 @@ using RaftStore.Raft.Quorum;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Measures this voter's round trip to its nearest quorum, and collects the other voters' results. The monitor runs in every role, because a leader
-/// alone cannot tell whether its own links are slow or all links are. The same probes show which members are dead.</summary>
-/// <remarks>The reported round trip is the minimum over a window, because load delays only some probes, while a slow link delays all of them. The clock
-/// advances only at ticks, so each round trip is known only within bounds. The lower bound is measured at the last tick before the response, and the upper
-/// bound at the first tick after the response. If this node is too busy to handle a probe response at once, that delay does not affect the lower
-/// bound.</remarks>
+/// <summary>
+/// Measures this voter's round trip to its nearest quorum, and collects the other voters' results. The monitor runs in
+/// every role, because a leader alone cannot tell whether its own links are slow or all links are. The same probes show
+/// which members are dead.
+/// </summary>
+/// <remarks>
+/// The reported round trip is the minimum over a window, because load delays only some probes, while a slow link delays
+/// all of them. The clock advances only at ticks, so each round trip is known only within bounds. The lower bound is
+/// measured at the last tick before the response, and the upper bound at the first tick after the response. If this
+/// node is too busy to handle a probe response at once, that delay does not affect the lower bound.
+/// </remarks>
 internal sealed class RoundTripMonitor(CoreState state)
 {
     /// <summary>The time between two rounds of probes. The measurement window spans twelve rounds of probes.</summary>
     public const int IntervalMs = 250;
 
-    /// <summary>How long a sample is kept. The measurement window outlasts a reconnect or a garbage collection, but is short enough that a slow leader is
-    /// replaced within ten seconds.</summary>
+    /// <summary>
+    /// How long a sample is kept. The measurement window outlasts a reconnect or a garbage collection, but is short
+    /// enough that a slow leader is replaced within ten seconds.
+    /// </summary>
     public const int WindowMs = 3000;
 
     /// <summary>A voter counts as unreachable after four rounds without a response.</summary>
@@ -39,33 +46,42 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>When the next round of probes starts.</summary>
     public long DueMs => IsEnabled ? _nextRoundMs : long.MaxValue;
 
-    /// <summary>The number of probe rounds so far. The reported round trips are updated only when a probe round starts.</summary>
+    /// <summary>
+    /// The number of probe rounds so far. The reported round trips are updated only when a probe round starts.
+    /// </summary>
     public long Round { get; private set; }
 
-    /// <summary>A lower bound on the round trip to a quorum, in milliseconds; -1 if no quorum responded within the window.</summary>
+    /// <summary>
+    /// A lower bound on the round trip to a quorum, in milliseconds; -1 if no quorum responded within the window.
+    /// </summary>
     public long AtLeastMs { get; private set; } = -1;
 
     /// <summary>An upper bound on the round trip to a quorum, in milliseconds; -1 if unknown.</summary>
     public long AtMostMs { get; private set; } = -1;
 
-    /// <summary>This node's best round trip: the lowest <see cref="AtMostMs"/> since the voters, their zones or their priorities last changed; -1 if
-    /// unknown.</summary>
+    /// <summary>
+    /// This node's best round trip: the lowest <see cref="AtMostMs"/> since the voters, their zones or their priorities
+    /// last changed; -1 if unknown.
+    /// </summary>
     public long BaselineMs { get; private set; } = -1;
 
     /// <summary>The number of other voters that respond to this node.</summary>
     public int ReachedVoters { get; private set; }
 
     /// <summary>The latest report from the given voter; null if the voter is unreachable.</summary>
-    public VoterHealthReport? ReportOf(NodeId voter) => Find(voter) is { } peer && IsReached(peer)
-        ? peer.Report with
-        {
-            BaselineMs = Lower(peer.Report.BaselineMs, peer.BaselineMs),
-            ReturnDelayMs = Math.Max(peer.Report.ReturnDelayMs, peer.Backoff.ReturnDelayMs),
-        }
-        : null;
+    public VoterHealthReport? ReportOf(NodeId voter) =>
+        Find(voter) is { } peer && IsReached(peer)
+            ? peer.Report with
+            {
+                BaselineMs = Lower(peer.Report.BaselineMs, peer.BaselineMs),
+                ReturnDelayMs = Math.Max(peer.Report.ReturnDelayMs, peer.Backoff.ReturnDelayMs),
+            }
+            : null;
 
-    /// <summary>True if this node, and with it a majority of the voters, has had no response from the member for
-    /// <see cref="RaftOptions.DeadMemberTimeoutMs"/>.</summary>
+    /// <summary>
+    /// True if this node, and with it a majority of the voters, has had no response from the member for
+    /// <see cref="RaftOptions.DeadMemberTimeoutMs"/>.
+    /// </summary>
     public bool IsSilentForMajority(NodeId member)
     {
         if (!_silence.SilentMembers.Contains(member))
@@ -111,9 +127,11 @@ internal sealed class RoundTripMonitor(CoreState state)
         TakeSample();
         _previousTickMs = state.NowMs;
 
-        // To take over leadership, a node must sync its disk twice within one election timeout. A disk counts as slow if one sync takes more than half the
-        // election timeout.
-        bool isDiskSlow = state.Durability.StalledSinceMs is >= 0 and long sinceMs && state.NowMs - sinceMs > state.Options.MinElectionTimeoutMs / 2;
+        // To take over leadership, a node must sync its disk twice within one election timeout. A disk counts as slow
+        // if one sync takes more than half the election timeout.
+        bool isDiskSlow =
+            state.Durability.StalledSinceMs is >= 0 and long sinceMs
+            && state.NowMs - sinceMs > state.Options.MinElectionTimeoutMs / 2;
         if (isDiskSlow || AtMostMs < 0)
         {
             _healthyFromMs = state.NowMs + WindowMs;
@@ -131,7 +149,12 @@ internal sealed class RoundTripMonitor(CoreState state)
     {
         bool isHealthy = state.NowMs >= _healthyFromMs && !state.IsDraining;
         var report = new VoterHealthReport(isHealthy, AtMostMs, BaselineMs, ReachedVoters, state.Backoff.ReturnDelayMs);
-        Send(new RoundTripResponse(state.Id, probe.From, probe.Term, probe.StampMs, report) { SilentMembers = _silence.SilentMembers });
+        Send(
+            new RoundTripResponse(state.Id, probe.From, probe.Term, probe.StampMs, report)
+            {
+                SilentMembers = _silence.SilentMembers,
+            }
+        );
     }
 
     public void Step(RoundTripResponse response)
@@ -149,19 +172,33 @@ internal sealed class RoundTripMonitor(CoreState state)
     }
 
     // -1 stands for "unknown".
-    private static long Lower(long oneMs, long otherMs) => oneMs < 0 || otherMs < 0 ? Math.Max(oneMs, otherMs) : Math.Min(oneMs, otherMs);
+    private static long Lower(long oneMs, long otherMs) =>
+        oneMs < 0 || otherMs < 0 ? Math.Max(oneMs, otherMs) : Math.Min(oneMs, otherMs);
 
-    private static IEnumerable<(NodeId, Placement)> PlacementOf(Configuration configuration)
-        => configuration.Members.Where(member => configuration.IsVoter(member.Id)).Select(voter => (voter.Id, voter.Placement));
+    private static IEnumerable<(NodeId, Placement)> PlacementOf(Configuration configuration) =>
+        configuration
+            .Members.Where(member => configuration.IsVoter(member.Id))
+            .Select(voter => (voter.Id, voter.Placement));
 
     private void FollowConfiguration()
     {
         Configuration? before = _configuration;
         _configuration = state.Configuration;
-        if (before != _configuration && (before is null || !PlacementOf(before).SequenceEqual(PlacementOf(_configuration))))
+        if (
+            before != _configuration
+            && (before is null || !PlacementOf(before).SequenceEqual(PlacementOf(_configuration)))
+        )
         {
-            // The voters, their zones or their priorities changed, so the old round trips may no longer apply. Reset the baselines.
-            _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new PeerRoundTripState(id, state))] : [];
+            // The voters, their zones or their priorities changed, so the old round trips may no longer apply. Reset
+            // the baselines.
+            _peers = state.IsVoter
+                ?
+                [
+                    .. _configuration
+                        .AllVoterIds.Where(id => id != state.Id)
+                        .Select(id => new PeerRoundTripState(id, state)),
+                ]
+                : [];
             _samples.Clear();
             (AtLeastMs, AtMostMs, BaselineMs) = (-1, -1, -1);
         }
@@ -176,7 +213,10 @@ internal sealed class RoundTripMonitor(CoreState state)
 
         _hasNewResponses = false;
         Configuration configuration = state.Configuration;
-        long stampMs = Math.Min(EchoedByMajority(configuration.VoterIds), configuration.IsJoint ? EchoedByMajority(configuration.OutgoingIds) : long.MaxValue);
+        long stampMs = Math.Min(
+            EchoedByMajority(configuration.VoterIds),
+            configuration.IsJoint ? EchoedByMajority(configuration.OutgoingIds) : long.MaxValue
+        );
         if (stampMs > _quorumStampMs)
         {
             _quorumStampMs = stampMs;
@@ -217,8 +257,8 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
-    // Silence is counted in probe rounds, so a pause of this process adds only one interval. It does not grow while this node reaches no majority, because
-    // the fault may then be its own.
+    // Silence is counted in probe rounds, so a pause of this process adds only one interval. It does not grow while
+    // this node reaches no majority, because the fault may then be its own.
     private void MeasureSilence()
     {
         if (!state.IsVoter)
@@ -239,7 +279,8 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
-    // Drop a probe or probe response that would have to wait for a disk write, because the wait would distort the measured round trip.
+    // Drop a probe or probe response that would have to wait for a disk write, because the wait would distort the
+    // measured round trip.
     private void Send(Message message)
     {
         if (state.Output.IsHardStateDurable)
@@ -276,11 +317,15 @@ internal sealed class RoundTripMonitor(CoreState state)
 
         public ImmutableArray<NodeId> SilentMembers { get; set; } = [];
 
-        /// <summary>The peer's baseline, which is the lowest round trip that it has reported. A peer forgets its baseline when it restarts, so this node keeps
-        /// a copy.</summary>
+        /// <summary>
+        /// The peer's baseline, which is the lowest round trip that it has reported. A peer forgets its baseline when
+        /// it restarts, so this node keeps a copy.
+        /// </summary>
         public long BaselineMs { get; set; } = -1;
 
-        /// <summary>The peer's backoff, as far as this node has seen it fail as leader. A peer that crashes forgets its own.</summary>
+        /// <summary>
+        /// The peer's backoff, as far as this node has seen it fail as leader. A peer that crashes forgets its own.
+        /// </summary>
         public LeadershipBackoff Backoff { get; } = new(state);
     }
 }

@@ -3,8 +3,10 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Measures for how long each voter and each spare has not responded to this voter's probes. The tracker runs in every role, so a new leader does not
-/// start the measurement again.</summary>
+/// <summary>
+/// Measures for how long each voter and each spare has not responded to this voter's probes. The tracker runs in every
+/// role, so a new leader does not start the measurement again.
+/// </summary>
 internal sealed class SilenceTracker(CoreState state)
 {
     private SortedList<NodeId, long> _silentMs = [];

@@ -14,12 +14,17 @@ internal sealed class ClientConnections
     /// <summary>How long a connection may be idle.</summary>
     public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
 
-    /// <summary>A connection may open one HTTP/2 stream for each this many bytes of the node's memory, which takes a few percent of that memory. The streams of
-    /// all connections together are limited by <see cref="Cluster.Limits.MemoryBudget.Streams"/>.</summary>
+    /// <summary>
+    /// A connection may open one HTTP/2 stream for each this many bytes of the node's memory, which takes a few percent
+    /// of that memory. The streams of all connections together are limited by
+    /// <see cref="Cluster.Limits.MemoryBudget.Streams"/>.
+    /// </summary>
     private const int MemoryBytesPerStream = 512 << 10;
 
-    /// <summary>The maximum number of connections to <c>--metrics-listen</c>. Metrics connections do not count against the limit on client
-    /// connections.</summary>
+    /// <summary>
+    /// The maximum number of connections to <c>--metrics-listen</c>. Metrics connections do not count against the limit
+    /// on client connections.
+    /// </summary>
     private const int MaxMetricsConnections = 32;
 
     private readonly NodeService _node;
@@ -30,16 +35,22 @@ internal sealed class ClientConnections
     private readonly ConnectionLimiter _metricsLimiter;
     private readonly NewStreamPacer _pacer;
 
-    /// <summary>Derives the limits from the settings, the memory, and the number of files that the process may open.</summary>
+    /// <summary>
+    /// Derives the limits from the settings, the memory, and the number of files that the process may open.
+    /// </summary>
     public ClientConnections(NodeService node, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
         (_node, _clients, _settings, _log) = (node, clients, settings, loggers.CreateLogger("RaftStore.Http"));
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, 512, 16 << 10);
         _pacer = new NewStreamPacer(MaxStreams);
-        _maxByFiles = OpenFileLimit.MaxConnections(settings.MaxConnections, OpenFileLimit.Count(), OpenFileLimit.Limits());
+        _maxByFiles = OpenFileLimit.MaxConnections(
+            settings.MaxConnections,
+            OpenFileLimit.Count(),
+            OpenFileLimit.Limits()
+        );
 
-        // Kestrel's connection limit applies to each --listen address separately. Use one limit for all addresses instead, because they share the process's
-        // memory and file descriptors.
+        // Kestrel's connection limit applies to each --listen address separately. Use one limit for all addresses
+        // instead, because they share the process's memory and file descriptors.
         (Limiter, _metricsLimiter) = (new(_log), new(_log));
         _metricsLimiter.Resize(MaxMetricsConnections, "on --metrics-listen");
         node.Budget.Resized += Resize;
@@ -49,11 +60,16 @@ internal sealed class ClientConnections
     /// <summary>Counts the connections to <c>--listen</c>.</summary>
     public ConnectionLimiter Limiter { get; }
 
-    /// <summary>The name of the limit that <see cref="Limiter"/> enforces: <c>open-files</c>, <c>max-memory</c> or <c>connection-limit</c>.</summary>
+    /// <summary>
+    /// The name of the limit that <see cref="Limiter"/> enforces: <c>open-files</c>, <c>max-memory</c> or
+    /// <c>connection-limit</c>.
+    /// </summary>
     public string LimitedBy { get; private set; } = "";
 
-    /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A gRPC client typically uses a single connection, so the per-connection
-    /// limit is also the limit for the whole client.</summary>
+    /// <summary>
+    /// The maximum number of concurrent requests on an HTTP/2 connection. A gRPC client typically uses a single
+    /// connection, so the per-connection limit is also the limit for the whole client.
+    /// </summary>
     public int MaxStreams { get; }
 
     private Supervisor Supervisor => _node.Host.Supervisor;
@@ -67,7 +83,9 @@ internal sealed class ClientConnections
         if (_settings.MetricsListen.Any(url => new Uri(url).Port == endpoint.IPEndPoint?.Port))
         {
             endpoint.Protocols = HttpProtocols.Http1;
-            endpoint.Use(next => connection => Supervisor.RunAsync(Job.Connection, () => ServeMetricsAsync(connection, next)));
+            endpoint.Use(next =>
+                connection => Supervisor.RunAsync(Job.Connection, () => ServeMetricsAsync(connection, next))
+            );
             return;
         }
 
@@ -78,18 +96,27 @@ internal sealed class ClientConnections
             new ClientTls(certificates, _node, _settings, _log).AddTo(endpoint);
         }
 
-        endpoint.Use(next => connection => _node.IsServing || !Http2Detection.IsHttp2(connection)
-            ? StartHttpAsync(connection, next) : StartWhenServingAsync(connection, next));
+        endpoint.Use(next =>
+            connection =>
+                _node.IsServing || !Http2Detection.IsHttp2(connection)
+                    ? StartHttpAsync(connection, next)
+                    : StartWhenServingAsync(connection, next)
+        );
     }
 
-    private static IPAddress AddressOf(ConnectionContext connection) => (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
+    private static IPAddress AddressOf(ConnectionContext connection) =>
+        (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
 
     private void Resize()
     {
-        long maxByMemory = _node.ClientCertificates is null ? _node.Budget.MaxConnections : _node.Budget.MaxTlsConnections;
+        long maxByMemory = _node.ClientCertificates is null
+            ? _node.Budget.MaxConnections
+            : _node.Budget.MaxTlsConnections;
         int limit = (int)Math.Min(_maxByFiles, maxByMemory);
-        (LimitedBy, string source) = limit < _maxByFiles ? ("max-memory", "--max-memory")
-            : limit < _settings.MaxConnections ? ("open-files", "the limit on open files, ulimit -n") : ("connection-limit", "--connection-limit");
+        (LimitedBy, string source) =
+            limit < _maxByFiles ? ("max-memory", "--max-memory")
+            : limit < _settings.MaxConnections ? ("open-files", "the limit on open files, ulimit -n")
+            : ("connection-limit", "--connection-limit");
         Limiter.Resize(limit, source);
     }
 
@@ -106,11 +133,26 @@ internal sealed class ClientConnections
 
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        IDisposable? ofClient = ClientPipeWriter.Attach(connection, _node.Budget.SendBuffers, _clients, _node.Clients, _log);
-        using ConnectionPermits permits = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient, Supervisor);
+        IDisposable? ofClient = ClientPipeWriter.Attach(
+            connection,
+            _node.Budget.SendBuffers,
+            _clients,
+            _node.Clients,
+            _log
+        );
+        using ConnectionPermits permits = new(
+            ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)),
+            ofClient,
+            Supervisor
+        );
         if (ofClient is null)
         {
-            Limiter.NoteLimit("--client-connection-limit", _settings.MaxClientConnections, AddressOf(connection), _settings.MaxClientConnections);
+            Limiter.NoteLimit(
+                "--client-connection-limit",
+                _settings.MaxClientConnections,
+                AddressOf(connection),
+                _settings.MaxClientConnections
+            );
         }
 
         if (permits.IsGranted)
@@ -133,11 +175,15 @@ internal sealed class ClientConnections
         }
     }
 
-    /// <summary>Delays HTTP until the node is serving. Until the node is serving, the server sends no HTTP/2 frames, so gRPC clients treat the connection as
-    /// not ready and use other nodes.</summary>
+    /// <summary>
+    /// Delays HTTP until the node is serving. Until the node is serving, the server sends no HTTP/2 frames, so gRPC
+    /// clients treat the connection as not ready and use other nodes.
+    /// </summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        await _node.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _node
+            .WaitUntilServingAsync(connection.ConnectionClosed)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await (_node.IsServing ? StartHttpAsync(connection, next) : Task.CompletedTask);
     }
 
@@ -159,12 +205,15 @@ internal sealed class ClientConnections
         });
     }
 
-    /// <summary>Kestrel notices a closed connection only by reading. It stops reading once further requests have filled its buffer, so a request that waits,
-    /// such as a watch, would outlast its client for good.</summary>
+    /// <summary>
+    /// Kestrel notices a closed connection only by reading. It stops reading once further requests have filled its
+    /// buffer, so a request that waits, such as a watch, would outlast its client for good.
+    /// </summary>
     private void AbortWhenClientLeaves(ConnectionContext connection)
     {
         Socket socket = connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
-        ConnectionLimiter.ConnectionSlot slot = connection.Features.GetRequiredFeature<ConnectionLimiter.ConnectionSlot>();
+        ConnectionLimiter.ConnectionSlot slot =
+            connection.Features.GetRequiredFeature<ConnectionLimiter.ConnectionSlot>();
         OnHeartbeat(connection, () =>
         {
             if (slot.IsBusy && ClientSocketOptions.HasClientLeft(socket))
@@ -174,11 +223,16 @@ internal sealed class ClientConnections
         });
     }
 
-    /// <summary>Runs a check once a second. One heartbeat serves all connections, so an exception would skip the timeouts of the others.</summary>
+    /// <summary>
+    /// Runs a check once a second. One heartbeat serves all connections, so an exception would skip the timeouts of the
+    /// others.
+    /// </summary>
     private void OnHeartbeat(ConnectionContext connection, Action check)
     {
         Action<Exception> abort = _ => connection.Abort();
-        connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>().OnHeartbeat(_ => Supervisor.TryRun(Job.Connection, check, abort), connection);
+        connection
+            .Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
+            .OnHeartbeat(_ => Supervisor.TryRun(Job.Connection, check, abort), connection);
     }
 
     private sealed class MetricsFeature;

@@ -5,18 +5,26 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Reads the requests of one connection. Kestrel normally reads on a shared socket thread. After a response, Kestrel may read the next request on the
-/// node's event loop. If a client sends without pause, reading eventually moves to the thread pool, so that the client cannot block a shared thread.</summary>
-internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? meter, ActiveClientCounter clients) : PipeReader
+/// <summary>
+/// Reads the requests of one connection. Kestrel normally reads on a shared socket thread. After a response, Kestrel
+/// may read the next request on the node's event loop. If a client sends without pause, reading eventually moves to the
+/// thread pool, so that the client cannot block a shared thread.
+/// </summary>
+internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? meter, ActiveClientCounter clients)
+    : PipeReader
 {
-    /// <summary>How many reads may run inline before reading moves to the thread pool. An ordinary request needs only one or two reads from the
-    /// connection.</summary>
+    /// <summary>
+    /// How many reads may run inline before reading moves to the thread pool. An ordinary request needs only one or two
+    /// reads from the connection.
+    /// </summary>
     public const int ReadsAtOnce = 64;
 
     private int _reads;
     private int _noted;
 
-    /// <summary>The TLS handshake while it lasts. A handshake is slow, so each of its reads waits for a turn on the thread pool.</summary>
+    /// <summary>
+    /// The TLS handshake while it lasts. A handshake is slow, so each of its reads waits for a turn on the thread pool.
+    /// </summary>
     public HandshakeQueue.Handshake? Handshake { get; set; }
 
     /// <inheritdoc/>
@@ -72,7 +80,10 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
         return result;
     }
 
-    private static async ValueTask<ReadResult> ReadInTurnAsync(ValueTask<ReadResult> reading, HandshakeQueue.Handshake handshake)
+    private static async ValueTask<ReadResult> ReadInTurnAsync(
+        ValueTask<ReadResult> reading,
+        HandshakeQueue.Handshake handshake
+    )
     {
         ReadResult result = await reading;
         await handshake;

@@ -6,16 +6,26 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Writes the responses of one connection. While the socket's buffer is full, its bytes are charged to the connection's
-/// <see cref="Memory"/>. This object also owns the permits of the connection's requests.</summary>
+/// <summary>
+/// Writes the responses of one connection. While the socket's buffer is full, its bytes are charged to the connection's
+/// <see cref="Memory"/>. This object also owns the permits of the connection's requests.
+/// </summary>
 internal sealed class ClientPipeWriter(
-    ConnectionContext connection, ClientId client, ClientByteCounter? meter, ActiveClientCounter recent, Supervisor supervisor, ILogger log)
-    : LargeBufferWriter(connection.Transport.Output), IDuplexPipe, IEvictable
+    ConnectionContext connection,
+    ClientId client,
+    ClientByteCounter? meter,
+    ActiveClientCounter recent,
+    Supervisor supervisor,
+    ILogger log
+) : LargeBufferWriter(connection.Transport.Output), IDuplexPipe, IEvictable
 {
     /// <summary>What Kestrel's buffer may hold from earlier flushes when a flush has to wait.</summary>
     private const int BufferBytes = 64 << 10;
 
-    /// <summary>Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation offload.</summary>
+    /// <summary>
+    /// Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation
+    /// offload.
+    /// </summary>
     private const int BatchBytes = 48 << 10;
 
     private static readonly LogThrottle Evictions = new(intervalMs: 10_000);
@@ -44,9 +54,17 @@ internal sealed class ClientPipeWriter(
     public ConnectionMemory Memory { get; private set; } = null!;
 
     /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
-    /// <returns>A permit that counts against the client's connection limit; null if the client has reached that limit. Dispose of the permit when the
-    /// connection ends.</returns>
-    public static IDisposable? Attach(ConnectionContext connection, MemoryLimiter buffers, ClientLimits limits, ActiveClientCounter recent, ILogger log)
+    /// <returns>
+    /// A permit that counts against the client's connection limit; null if the client has reached that limit. Dispose
+    /// of the permit when the connection ends.
+    /// </returns>
+    public static IDisposable? Attach(
+        ConnectionContext connection,
+        MemoryLimiter buffers,
+        ClientLimits limits,
+        ActiveClientCounter recent,
+        ILogger log
+    )
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientByteCounter? meter = limits.CountsBytes ? new ClientByteCounter(limits, client) : null;
@@ -69,7 +87,10 @@ internal sealed class ClientPipeWriter(
         }
     }
 
-    /// <summary>Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out its credentials.</summary>
+    /// <summary>
+    /// Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out
+    /// its credentials.
+    /// </summary>
     public void NoteClient(ClientId client)
     {
         meter?.Client = client;
@@ -85,7 +106,10 @@ internal sealed class ClientPipeWriter(
     /// <summary>Charges what the reservation has covered, and the connection still holds.</summary>
     public void NoteReleased() => Memory.AddWork(0);
 
-    /// <summary>Announces that at least this many more bytes will be written and flushed without a pause. Until then, flushes are combined.</summary>
+    /// <summary>
+    /// Announces that at least this many more bytes will be written and flushed without a pause. Until then, flushes
+    /// are combined.
+    /// </summary>
     public void Expect(long bytes) => _expectedBytes = SentBytes + UnflushedBytes + bytes;
 
     /// <inheritdoc/>

@@ -12,37 +12,52 @@ using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's CA is removed.</summary>
+/// <summary>
+/// TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's
+/// CA is removed.
+/// </summary>
 internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings, ILogger log)
 {
-    /// <summary>How long a connection stays open after the CA of its client certificate is removed. HTTP/1.1 can announce a close only in a response, so the
-    /// server waits this long for one more request.</summary>
+    /// <summary>
+    /// How long a connection stays open after the CA of its client certificate is removed. HTTP/1.1 can announce a
+    /// close only in a response, so the server waits this long for one more request.
+    /// </summary>
     private const int IdleMs = 1000;
 
     private readonly LogThrottle _refusals = new(intervalMs: 1000);
     private readonly HandshakeQueue _handshakes = new(Environment.ProcessorCount, node.Host.Time);
 
-    /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
-    public static bool IsDistrusted(HttpContext context) => context.Features.Get<CertificateFeature>() is { End.IsCancellationRequested: true };
+    /// <summary>
+    /// True if the CA of the client's certificate was removed, so the connection should close after this request.
+    /// </summary>
+    public static bool IsDistrusted(HttpContext context) =>
+        context.Features.Get<CertificateFeature>() is { End.IsCancellationRequested: true };
 
     /// <summary>Adds TLS to a listening address.</summary>
     public void AddTo(ListenOptions endpoint)
     {
         endpoint.Use(next => connection => ServeAsync(connection, next));
-        endpoint.UseHttps(new TlsHandshakeCallbackOptions
-        {
-            HandshakeTimeout = HandshakeQueue.Timeout,
-            OnConnection = handshake => new(OptionsFor(handshake.Connection)),
-        });
-        endpoint.Use(next => connection =>
-        {
-            InputOf(connection).Handshake = null;
-            TlsBatchingWriter.Attach(connection);
-            return connection.Features.Get<CertificateFeature>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
-        });
+        endpoint.UseHttps(
+            new TlsHandshakeCallbackOptions
+            {
+                HandshakeTimeout = HandshakeQueue.Timeout,
+                OnConnection = handshake => new(OptionsFor(handshake.Connection)),
+            }
+        );
+        endpoint.Use(next =>
+            connection =>
+            {
+                InputOf(connection).Handshake = null;
+                TlsBatchingWriter.Attach(connection);
+                return connection.Features.Get<CertificateFeature>() is { } trusted
+                    ? CloseIfDistrustedAsync(connection, next, trusted.End)
+                    : next(connection);
+            }
+        );
     }
 
-    private static ClientPipeReader InputOf(ConnectionContext connection) => (ClientPipeReader)connection.Features.GetRequiredFeature<ClientPipeWriter>().Input;
+    private static ClientPipeReader InputOf(ConnectionContext connection) =>
+        (ClientPipeReader)connection.Features.GetRequiredFeature<ClientPipeWriter>().Input;
 
     private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
@@ -54,7 +69,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         }
         catch (Exception) when (input.Handshake is not null)
         {
-            // The handshake is refused. For malformed records, SslStream 10.0 throws more types than it documents, and than Kestrel catches.
+            // The handshake is refused. For malformed records, SslStream 10.0 throws more types than it documents, and
+            // than Kestrel catches.
         }
     }
 
@@ -62,7 +78,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     /// <exception cref="OperationCanceledException">The client has given up.</exception>
     internal SslServerAuthenticationOptions OptionsFor(ConnectionContext connection)
     {
-        // Otherwise, a queue that is longer than the clients' timeout would serve only clients that have left, for as long as they retry.
+        // Otherwise, a queue that is longer than the clients' timeout would serve only clients that have left, for as
+        // long as they retry.
         connection.ConnectionClosed.ThrowIfCancellationRequested();
         TlsCredentials current = files.Current;
         return new SslServerAuthenticationOptions
@@ -70,23 +87,29 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             ServerCertificateContext = current.Certificate,
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
 
-            // HTTP/2 connections wait until the node is serving. While the node is not serving, prefer HTTP/1.1 so that health probes get a response. gRPC
-            // clients offer only HTTP/2, so they still wait.
+            // HTTP/2 connections wait until the node is serving. While the node is not serving, prefer HTTP/1.1 so that
+            // health probes get a response. gRPC clients offer only HTTP/2, so they still wait.
             ApplicationProtocols = node.IsServing
-                ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
+                ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11]
+                : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
-            // Sessions with client certificates must not be resumed, because a resumed session lacks the client's intermediate CAs.
+            // Sessions with client certificates must not be resumed, because a resumed session lacks the client's
+            // intermediate CAs.
             AllowTlsResume = current.Authorities is null || OpenSslDefaults.AreApplied,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain),
         };
     }
 
-    /// <summary>Validates a client's certificate. A refusal is logged, because the client only sees its connection close.</summary>
+    /// <summary>
+    /// Validates a client's certificate. A refusal is logged, because the client only sees its connection close.
+    /// </summary>
     private bool Accepts(ConnectionContext connection, X509Certificate? certificate, X509Chain? chain)
     {
-        string? fault = settings.RequiresClientCertificates ? "is missing: give the client one from a CA in --tls-client-ca" : null;
+        string? fault = settings.RequiresClientCertificates
+            ? "is missing: give the client one from a CA in --tls-client-ca"
+            : null;
         if (certificate is not null)
         {
             connection.Features.Set(new CertificateFeature(files.Trust.EndOf(chain)));
@@ -96,20 +119,31 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         if (fault is not null && _refusals.TryPass(Environment.TickCount64, out int suppressed))
         {
             // Anybody can choose the subject.
-            string subject = string.Concat((certificate?.Subject ?? "").Take(200).Where(letter => !char.IsControl(letter)));
-            SecurityLog.ClientRefused(log, connection.RemoteEndPoint?.ToString(), suppressed, $"{subject} {fault}".TrimStart());
+            string subject = string.Concat(
+                (certificate?.Subject ?? "").Take(200).Where(letter => !char.IsControl(letter))
+            );
+            SecurityLog.ClientRefused(
+                log,
+                connection.RemoteEndPoint?.ToString(),
+                suppressed,
+                $"{subject} {fault}".TrimStart()
+            );
         }
 
         return fault is null;
     }
 
-    private async Task CloseIfDistrustedAsync(ConnectionContext connection, ConnectionDelegate next, CancellationToken distrusted)
+    private async Task CloseIfDistrustedAsync(
+        ConnectionContext connection,
+        ConnectionDelegate next,
+        CancellationToken distrusted
+    )
     {
         Task serving = next(connection);
         await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // Close gracefully, because the client may have a new certificate and must not lose requests. Abort the connection if it is still open after the
-        // timeout, because a streaming request may never end.
+        // Close gracefully, because the client may have a new certificate and must not lose requests. Abort the
+        // connection if it is still open after the timeout, because a streaming request may never end.
         if (!await EndsWithinAsync(IdleMs))
         {
             connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().RequestClose();
@@ -123,7 +157,9 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
 
         async Task<bool> EndsWithinAsync(int timeMs)
         {
-            await serving.WaitAsync(TimeSpan.FromMilliseconds(timeMs), CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await serving
+                .WaitAsync(TimeSpan.FromMilliseconds(timeMs), CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return serving.IsCompleted;
         }
     }

@@ -3,17 +3,26 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Makes the HTTP/2 responses that are ready together leave in one write (ADR 58). Kestrel flushes after each, which costs a TLS record and a system
-/// call. While further responses are ready, its bytes go into a pipe instead, and the thread pool drains that. A lone response is written directly.</summary>
-/// <remarks>Kestrel makes one call at a time, and none during a flush. So the transport has one writer: the drain while bytes are queued, and otherwise
-/// Kestrel.</remarks>
+/// <summary>
+/// Makes the HTTP/2 responses that are ready together leave in one write (ADR 58). Kestrel flushes after each, which
+/// costs a TLS record and a system call. While further responses are ready, its bytes go into a pipe instead, and the
+/// thread pool drains that. A lone response is written directly.
+/// </summary>
+/// <remarks>
+/// Kestrel makes one call at a time, and none during a flush. So the transport has one writer: the drain while bytes
+/// are queued, and otherwise Kestrel.
+/// </remarks>
 internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory memory) : PipeWriter, IDuplexPipe
 {
     /// <summary>Kestrel waits while the pipe holds this much, which fills a TLS record.</summary>
     private const int MaxQueuedBytes = 16 << 10;
 
-    private static readonly PipeOptions Options =
-        new(writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: MaxQueuedBytes, resumeWriterThreshold: 1, useSynchronizationContext: false);
+    private static readonly PipeOptions Options = new(
+        writerScheduler: PipeScheduler.Inline,
+        pauseWriterThreshold: MaxQueuedBytes,
+        resumeWriterThreshold: 1,
+        useSynchronizationContext: false
+    );
 
     private readonly PipeWriter _direct = transport.Output;
     private PipeWriter? _queue;
@@ -33,7 +42,10 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
     /// <summary>Serves a connection through a new writer. Completes when its last bytes have been passed on.</summary>
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        CoalescingWriter writer = new(connection.Transport, connection.Features.GetRequiredFeature<ClientPipeWriter>().Memory);
+        CoalescingWriter writer = new(
+            connection.Transport,
+            connection.Features.GetRequiredFeature<ClientPipeWriter>().Memory
+        );
         connection.Transport = writer;
         try
         {
@@ -110,7 +122,9 @@ internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory m
         }
 
         ValueTask<FlushResult> flushing = _direct.FlushAsync();
-        return flushing.IsCompleted ? flushing : memory.HoldUntilFlushedAsync(flushing, Math.Max(bytes.Length, MaxQueuedBytes));
+        return flushing.IsCompleted
+            ? flushing
+            : memory.HoldUntilFlushedAsync(flushing, Math.Max(bytes.Length, MaxQueuedBytes));
     }
 
     private async Task DrainAsync(PipeReader queued)

@@ -5,11 +5,16 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the number of connections, and shares them fairly. When the limit is reached, a new connection evicts a connection from the address with the
-/// most connections. Eviction ensures that a client that leaks connections cannot lock out health probes or other clients. Thread-safe.</summary>
+/// <summary>
+/// Limits the number of connections, and shares them fairly. When the limit is reached, a new connection evicts a
+/// connection from the address with the most connections. Eviction ensures that a client that leaks connections cannot
+/// lock out health probes or other clients. Thread-safe.
+/// </summary>
 internal sealed class ConnectionLimiter(ILogger log)
 {
-    /// <summary>How long a connection must be idle before a new connection from the same address may evict it, in milliseconds.</summary>
+    /// <summary>
+    /// How long a connection must be idle before a new connection from the same address may evict it, in milliseconds.
+    /// </summary>
     private const int MinIdleMs = 1000;
 
     private readonly Lock _gate = new();
@@ -100,16 +105,18 @@ internal sealed class ConnectionLimiter(ILogger log)
     {
         private readonly ConnectionSlot? _slot;
 
-        public BusyConnectionScope(HttpContext context) => (_slot = context.Features.Get<ConnectionSlot>())?.CountRequests(1);
+        public BusyConnectionScope(HttpContext context) =>
+            (_slot = context.Features.Get<ConnectionSlot>())?.CountRequests(1);
 
         public void Dispose() => _slot?.CountRequests(-1);
     }
 
     /// <summary>One counted connection. It is a feature of that connection.</summary>
-    internal sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
+    internal sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection)
+        : IDisposable
     {
-        // Hold the connection through a weak reference. If Kestrel abandons a connection, its ConnectionPermits are released only when the connection is
-        // garbage-collected.
+        // Hold the connection through a weak reference. If Kestrel abandons a connection, its ConnectionPermits are
+        // released only when the connection is garbage-collected.
         private readonly WeakReference<ConnectionContext> _connection = new(connection);
         private int _requests;
 

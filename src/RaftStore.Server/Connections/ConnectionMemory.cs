@@ -3,15 +3,19 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Counts what one connection holds: its HTTP/2 streams, their pending work, and its buffered bytes. Whatever its requests have not reserved is
-/// charged to <see cref="MemoryBudget.SendBuffers"/>. See ADR 50. Thread-safe.</summary>
+/// <summary>
+/// Counts what one connection holds: its HTTP/2 streams, their pending work, and its buffered bytes. Whatever its
+/// requests have not reserved is charged to <see cref="MemoryBudget.SendBuffers"/>. See ADR 50. Thread-safe.
+/// </summary>
 /// <param name="transfer">The connection's client and progress.</param>
 internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfer) : IEvictable
 {
     /// <summary>This much needs no permit, so that a connection can always have a short request.</summary>
     public const int FreeBytes = 32 << 10;
 
-    /// <summary>The size of each permit. Several short requests share one, so that few of them take the limiter's lock.</summary>
+    /// <summary>
+    /// The size of each permit. Several short requests share one, so that few of them take the limiter's lock.
+    /// </summary>
     public const int StepBytes = 64 << 10;
 
     private readonly Lock _gate = new();
@@ -98,7 +102,10 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
     /// <summary>Changes <see cref="UnsentResponses"/>.</summary>
     public void AddUnsentResponses(int count) => Interlocked.Add(ref _unsentResponses, count);
 
-    /// <summary>Records a change of what the connection's requests have reserved, which must not be charged twice. Takes no lock.</summary>
+    /// <summary>
+    /// Records a change of what the connection's requests have reserved, which must not be charged twice. Takes no
+    /// lock.
+    /// </summary>
     public void AddReserved(long bytes) => Interlocked.Add(ref _reservedBytes, bytes);
 
     /// <summary>Releases all permits, and admits no more work.</summary>
@@ -151,7 +158,8 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
             _overdrafts.Pop().Dispose();
         }
 
-        // A busy connection keeps up to a quarter more than it needs, or each request near a step would acquire and release a permit.
+        // A busy connection keeps up to a quarter more than it needs, or each request near a step would acquire and
+        // release a permit.
         while (_permits.Count > 0 && GrantedBytes - StepBytes >= neededBytes + (neededBytes / 4))
         {
             _permits.Pop().Dispose();

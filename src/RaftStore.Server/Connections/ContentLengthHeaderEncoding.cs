@@ -1,12 +1,17 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Decodes <c>Content-Length</c> for Kestrel, and replaces non-digits with a letter so that Kestrel rejects the value. By default, Kestrel accepts a
-/// length with a leading sign. RFC 9110 §8.6 forbids a plus or minus sign in the length, and other servers may parse such a length differently than Kestrel
-/// does.</summary>
+/// <summary>
+/// Decodes <c>Content-Length</c> for Kestrel, and replaces non-digits with a letter so that Kestrel rejects the value.
+/// By default, Kestrel accepts a length with a leading sign. RFC 9110 §8.6 forbids a plus or minus sign in the length,
+/// and other servers may parse such a length differently than Kestrel does.
+/// </summary>
 internal sealed class ContentLengthHeaderEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>
-    /// <remarks>Truncates input that does not fit. Kestrel's buffer is one character longer than any valid <c>Content-Length</c>.</remarks>
+    /// <remarks>
+    /// Truncates input that does not fit. Kestrel's buffer is one character longer than any valid
+    /// <c>Content-Length</c>.
+    /// </remarks>
     public override int GetChars(ReadOnlySpan<byte> bytes, Span<char> chars)
     {
         int count = Math.Min(bytes.Length, chars.Length);

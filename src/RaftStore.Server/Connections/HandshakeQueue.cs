@@ -2,10 +2,15 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Runs the steps of TLS handshakes on the thread pool, a few at a time. A step is the work that follows a read, about a millisecond of CPU time.
-/// After a restart, thousands of clients connect at once. In the pool's own queue, they would delay each lease renewal by seconds. Thread-safe.</summary>
-/// <remarks>The oldest handshake goes first. In order of arrival, every handshake would begin before any ends, and all could time out together. No step waits
-/// for the network, so a slow client holds up nobody.</remarks>
+/// <summary>
+/// Runs the steps of TLS handshakes on the thread pool, a few at a time. A step is the work that follows a read, about
+/// a millisecond of CPU time. After a restart, thousands of clients connect at once. In the pool's own queue, they
+/// would delay each lease renewal by seconds. Thread-safe.
+/// </summary>
+/// <remarks>
+/// The oldest handshake goes first. In order of arrival, every handshake would begin before any ends, and all could
+/// time out together. No step waits for the network, so a slow client holds up nobody.
+/// </remarks>
 /// <param name="maxThreads">How many steps may run at once.</param>
 /// <param name="time">The clock.</param>
 internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThreadPoolWorkItem
@@ -13,10 +18,16 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
     /// <summary>How long a whole handshake may take.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>A step that has waited this long is dropped, because its handshake would probably time out after the work is done.</summary>
+    /// <summary>
+    /// A step that has waited this long is dropped, because its handshake would probably time out after the work is
+    /// done.
+    /// </summary>
     public static readonly TimeSpan MaxWait = Timeout * 0.8;
 
-    /// <summary>After this many steps, a thread queues behind the pool's other work. With fewer, a busy node would accept few connections.</summary>
+    /// <summary>
+    /// After this many steps, a thread queues behind the pool's other work. With fewer, a busy node would accept few
+    /// connections.
+    /// </summary>
     private const int StepsPerTurn = 8;
 
     private readonly Lock _gate = new();
@@ -79,7 +90,9 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
         public Handshake GetAwaiter() => this;
 
         /// <summary>Used by <c>await</c>.</summary>
-        /// <exception cref="OperationCanceledException">The step has waited for more than <see cref="MaxWait"/>.</exception>
+        /// <exception cref="OperationCanceledException">
+        /// The step has waited for more than <see cref="MaxWait"/>.
+        /// </exception>
         public void GetResult()
         {
             if (time.GetElapsedTime(_queuedAt) > MaxWait)

@@ -5,8 +5,11 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Lets HTTP/1.1 and HTTP/2 share a port without TLS. Kestrel learns the protocol from TLS, and assumes HTTP/1.1 otherwise. This class inspects the
-/// first bytes of each plaintext connection. For an HTTP/2 connection, the class sets the connection features that TLS would have set.</summary>
+/// <summary>
+/// Lets HTTP/1.1 and HTTP/2 share a port without TLS. Kestrel learns the protocol from TLS, and assumes HTTP/1.1
+/// otherwise. This class inspects the first bytes of each plaintext connection. For an HTTP/2 connection, the class
+/// sets the connection features that TLS would have set.
+/// </summary>
 internal static class Http2Detection
 {
     private static readonly FakeAlpnFeature Http2 = new();
@@ -21,8 +24,11 @@ internal static class Http2Detection
         PipeReader input = connection.Transport.Input;
         while (true)
         {
-            ReadResult read = input.TryRead(out ReadResult present) ? present : await ReadAsync(connection, timeout, time);
-            bool? isHttp2 = read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
+            ReadResult read = input.TryRead(out ReadResult present)
+                ? present
+                : await ReadAsync(connection, timeout, time);
+            bool? isHttp2 =
+                read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
             if (isHttp2 == false)
             {
                 Http10Compatibility.AllowMissingLength(read.Buffer.First);
@@ -43,16 +49,28 @@ internal static class Http2Detection
     }
 
     /// <summary>Whether a connection uses HTTP/2, with or without TLS.</summary>
-    public static bool IsHttp2(ConnectionContext connection)
-        => connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8);
+    public static bool IsHttp2(ConnectionContext connection) =>
+        connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen
+        && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8);
 
-    /// <summary>Whether a request really came over TLS. Plaintext HTTP/2 connections have a fake TLS feature, which does not count.</summary>
-    public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or FakeAlpnFeature);
+    /// <summary>
+    /// Whether a request really came over TLS. Plaintext HTTP/2 connections have a fake TLS feature, which does not
+    /// count.
+    /// </summary>
+    public static bool IsTls(HttpContext context) =>
+        context.Features.Get<ITlsConnectionFeature>() is not (null or FakeAlpnFeature);
 
-    private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan timeout, TimeProvider time)
+    private static async ValueTask<ReadResult> ReadAsync(
+        ConnectionContext connection,
+        TimeSpan timeout,
+        TimeProvider time
+    )
     {
         using CancellationTokenSource end = new(timeout, time);
-        using CancellationTokenRegistration abort = end.Token.UnsafeRegister(static silent => ((ConnectionContext)silent!).Abort(), connection);
+        using CancellationTokenRegistration abort = end.Token.UnsafeRegister(
+            static silent => ((ConnectionContext)silent!).Abort(),
+            connection
+        );
         return await connection.Transport.Input.ReadAsync(CancellationToken.None);
     }
 
@@ -68,6 +86,7 @@ internal static class Http2Detection
 
         public X509Certificate2? ClientCertificate { get; set; }
 
-        public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) => Task.FromResult<X509Certificate2?>(null);
+        public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
+            Task.FromResult<X509Certificate2?>(null);
     }
 }

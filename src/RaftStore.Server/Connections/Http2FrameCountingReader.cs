@@ -5,12 +5,23 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the <see cref="Http2FrameRateLimiter"/>.</summary>
-/// <remarks>Frames are counted before Kestrel gets them, because Kestrel 10.0.12 starts their handlers before it calls <c>AdvanceTo</c>. It copies at most a
-/// few kilobytes of each read, and never waits for a frame to be complete.</remarks>
+/// <summary>
+/// Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the
+/// <see cref="Http2FrameRateLimiter"/>.
+/// </summary>
+/// <remarks>
+/// Frames are counted before Kestrel gets them, because Kestrel 10.0.12 starts their handlers before it calls
+/// <c>AdvanceTo</c>. It copies at most a few kilobytes of each read, and never waits for a frame to be complete.
+/// </remarks>
 internal sealed class Http2FrameCountingReader(
-    ConnectionContext connection, IDuplexPipe transport, ClientPipeWriter output, Http2FrameRateLimiter budget, RetainedStreams retained,
-    NewStreamPacer pacer, ILogger log) : PipeReader, IDuplexPipe
+    ConnectionContext connection,
+    IDuplexPipe transport,
+    ClientPipeWriter output,
+    Http2FrameRateLimiter budget,
+    RetainedStreams retained,
+    NewStreamPacer pacer,
+    ILogger log
+) : PipeReader, IDuplexPipe
 {
     /// <summary>How long reading pauses before a flooding connection is closed.</summary>
     private const int PauseMs = 1000;
@@ -40,7 +51,15 @@ internal sealed class Http2FrameCountingReader(
         ClientPipeWriter output = connection.Features.GetRequiredFeature<ClientPipeWriter>();
         RetainedStreams retained = new(output.Memory);
         Http2FrameRateLimiter budget = new(maxStreams, retained);
-        connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, output, budget, retained, pacer, log);
+        connection.Transport = new Http2FrameCountingReader(
+            connection,
+            connection.Transport,
+            output,
+            budget,
+            retained,
+            pacer,
+            log
+        );
         MeteredMemoryPool.Attach(connection);
         connection.Features.Set(budget);
         connection.Features.Set(retained);
@@ -57,7 +76,11 @@ internal sealed class Http2FrameCountingReader(
         }
 
         ValueTask<ReadResult> reading = transport.Input.ReadAsync(cancellationToken);
-        if (_countedBytes == 0 && budget.HasNewStreams && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams))
+        if (
+            _countedBytes == 0
+            && budget.HasNewStreams
+            && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams)
+        )
         {
             // Go to the end of the thread pool's common queue, behind those streams.
             await Task.Yield();
@@ -109,13 +132,19 @@ internal sealed class Http2FrameCountingReader(
         return transport.Input.CompleteAsync(exception);
     }
 
-    /// <summary>Shortens a read to the bytes that are counted. Once those are consumed, it counts the next ones.</summary>
+    /// <summary>
+    /// Shortens a read to the bytes that are counted. Once those are consumed, it counts the next ones.
+    /// </summary>
     private ReadResult Count(ReadResult read)
     {
         if (_countedBytes == 0)
         {
             _countedBytes = Pace(read.Buffer);
-            _isOverBudget = !budget.TryTake(read.Buffer.Slice(0, _countedBytes), output.SentBytes, Environment.TickCount64);
+            _isOverBudget = !budget.TryTake(
+                read.Buffer.Slice(0, _countedBytes),
+                output.SentBytes,
+                Environment.TickCount64
+            );
         }
 
         _read = read.Buffer.Slice(0, _countedBytes);
@@ -143,9 +172,11 @@ internal sealed class Http2FrameCountingReader(
         }
     }
 
-    /// <summary>Pauses reading, then closes the connection if it still exceeds the frame rate limit. While reading is paused, the server has time to admit a
-    /// gRPC call that has already arrived. Once the server has admitted a gRPC call on the connection, stream resets no longer count against the frame rate
-    /// limit.</summary>
+    /// <summary>
+    /// Pauses reading, then closes the connection if it still exceeds the frame rate limit. While reading is paused,
+    /// the server has time to admit a gRPC call that has already arrived. Once the server has admitted a gRPC call on
+    /// the connection, stream resets no longer count against the frame rate limit.
+    /// </summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

@@ -2,8 +2,11 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Frames without a request bypass the request limits,
-/// and Kestrel does not limit them. This class reads only the frame headers; Kestrel validates the frames.</summary>
+/// <summary>
+/// Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Frames without a request
+/// bypass the request limits, and Kestrel does not limit them. This class reads only the frame headers; Kestrel
+/// validates the frames.
+/// </summary>
 /// <remarks>
 /// <code>
 ///  0  u24  bytes after this header, big-endian
@@ -16,8 +19,10 @@ namespace RaftStore.Server.Connections;
 /// <param name="retained">Is told of the streams that the client opens and ends.</param>
 internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? retained = null)
 {
-    /// <summary>How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only a few unnecessary
-    /// frames.</summary>
+    /// <summary>
+    /// How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only
+    /// a few unnecessary frames.
+    /// </summary>
     public const int WastePerSecond = 1000;
 
     private const int PrefaceBytes = 24;
@@ -26,15 +31,21 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
     private const byte PaddedFlag = 8;
     private const int MaxPaddingBytes = 256;
 
-    /// <summary>The size of a SETTINGS frame that contains every setting. A longer SETTINGS frame must contain duplicate settings, so it counts as several
-    /// frames.</summary>
+    /// <summary>
+    /// The size of a SETTINGS frame that contains every setting. A longer SETTINGS frame must contain duplicate
+    /// settings, so it counts as several frames.
+    /// </summary>
     private const int MaxSettingsBytes = 64;
 
-    /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
+    /// <summary>
+    /// The control frames that a client may always send per stream: a priority, a window update and a reset.
+    /// </summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The client may send one control frame for every this many bytes that the server sends. At this ratio, the client may send two window updates
-    /// even for the smallest DATA frame (10 bytes).</summary>
+    /// <summary>
+    /// The client may send one control frame for every this many bytes that the server sends. At this ratio, the client
+    /// may send two window updates even for the smallest DATA frame (10 bytes).
+    /// </summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -62,25 +73,38 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         WindowUpdate = 8,
     }
 
-    /// <summary>True if the frames in the current second exceed the rate limit. For a gRPC client, stream resets and streams without a valid request do not
-    /// count against the limit. A call to <see cref="NoteGrpcCall"/> can make this property false again.</summary>
+    /// <summary>
+    /// True if the frames in the current second exceed the rate limit. For a gRPC client, stream resets and streams
+    /// without a valid request do not count against the limit. A call to <see cref="NoteGrpcCall"/> can make this
+    /// property false again.
+    /// </summary>
     /// <remarks>The rate limit is high enough for a client to open all of its allowed streams at once.</remarks>
-    public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
+    public bool IsFlood =>
+        _isGrpcClient
+            ? _waste > WastePerSecond
+            : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
     /// <summary>True if the last bytes have opened a stream.</summary>
     public bool HasNewStreams => _lastStream > _lastStreamBeforeRead;
 
     private int Stream => BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
 
-    /// <summary>Records a valid request. Kestrel does not report malformed streams. Every new stream counts against the rate limit until this method reports
-    /// that its request is valid. Thread-safe.</summary>
+    /// <summary>
+    /// Records a valid request. Kestrel does not report malformed streams. Every new stream counts against the rate
+    /// limit until this method reports that its request is valid. Thread-safe.
+    /// </summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
-    /// <summary>Records that a gRPC call was admitted. Once the server has admitted one gRPC call on a connection, the client may cancel any number of calls. A
-    /// cancelled call costs no more than a completed call, and closing the connection would fail all the client's other calls. Thread-safe.</summary>
+    /// <summary>
+    /// Records that a gRPC call was admitted. Once the server has admitted one gRPC call on a connection, the client
+    /// may cancel any number of calls. A cancelled call costs no more than a completed call, and closing the connection
+    /// would fail all the client's other calls. Thread-safe.
+    /// </summary>
     public void NoteGrpcCall() => _isGrpcClient = true;
 
-    /// <summary>Counts the frames in the next bytes from the client. The bytes may begin or end in the middle of a frame.</summary>
+    /// <summary>
+    /// Counts the frames in the next bytes from the client. The bytes may begin or end in the middle of a frame.
+    /// </summary>
     /// <param name="read">Bytes that arrived together.</param>
     /// <param name="sentBytes">How many bytes the server has sent so far.</param>
     /// <param name="nowMs">A monotonic time.</param>
@@ -178,15 +202,16 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
         switch ((FrameType)_header[3])
         {
             case FrameType.Data:
-                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes) && (_header[4] & EndStreamFlag) == 0;
+                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes)
+                    && (_header[4] & EndStreamFlag) == 0;
             case FrameType.Headers when stream > _lastStream:
                 _lastStream = stream;
                 _replies -= RepliesPerStream;
                 _unservedStreams++;
                 return false;
             case FrameType.Ping when !_readHasPing:
-                // Allow one PING frame per read from the socket. A gRPC client sends thousands of pings a second to measure the link, but waits for each
-                // response.
+                // Allow one PING frame per read from the socket. A gRPC client sends thousands of pings a second to
+                // measure the link, but waits for each response.
                 _readHasPing = true;
                 return false;
             case FrameType.Reset when stream > _lastStreamBeforeRead:

@@ -1,11 +1,16 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Passes writes on to one of Kestrel's pipes, but continues a long write in 16 KiB buffers instead of 4 KiB. Each buffer is rented under a lock, and
-/// TLS encrypts each as a separate record.</summary>
+/// <summary>
+/// Passes writes on to one of Kestrel's pipes, but continues a long write in 16 KiB buffers instead of 4 KiB. Each
+/// buffer is rented under a lock, and TLS encrypts each as a separate record.
+/// </summary>
 /// <param name="output">The pipe; it must report its unflushed bytes.</param>
 internal abstract class LargeBufferWriter(PipeWriter output) : PipeWriter
 {
-    /// <summary>The most plaintext in one TLS record (RFC 8446 §5.1). Longer writes would enlarge a TLS buffer that the connection keeps.</summary>
+    /// <summary>
+    /// The most plaintext in one TLS record (RFC 8446 §5.1). Longer writes would enlarge a TLS buffer that the
+    /// connection keeps.
+    /// </summary>
     private const int LargeBytes = 16 << 10;
 
     /// <summary>The free bytes in the current buffer.</summary>
@@ -38,7 +43,8 @@ internal abstract class LargeBufferWriter(PipeWriter output) : PipeWriter
     }
 
     /// <inheritdoc/>
-    public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default) => output.FlushAsync(cancellationToken);
+    public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default) =>
+        output.FlushAsync(cancellationToken);
 
     /// <inheritdoc/>
     public override void CancelPendingFlush() => output.CancelPendingFlush();

@@ -5,9 +5,13 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Gives Kestrel the buffers of one HTTP/2 connection, and charges each until it is returned. Every byte of every stream passes through them, in both
-/// directions, so no endpoint can avoid the charge. Thread-safe.</summary>
-internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemory memory) : MemoryPool<byte>, IMemoryPoolFeature
+/// <summary>
+/// Gives Kestrel the buffers of one HTTP/2 connection, and charges each until it is returned. Every byte of every
+/// stream passes through them, in both directions, so no endpoint can avoid the charge. Thread-safe.
+/// </summary>
+internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemory memory)
+    : MemoryPool<byte>,
+        IMemoryPoolFeature
 {
     /// <inheritdoc/>
     /// <remarks>A pipe would take a larger buffer from elsewhere, without a charge.</remarks>
@@ -16,7 +20,10 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
     /// <inheritdoc/>
     public MemoryPool<byte> MemoryPool => this;
 
-    /// <summary>Replaces the pool of an HTTP/2 connection, and makes its <see cref="ConnectionMemory"/> a feature of its requests.</summary>
+    /// <summary>
+    /// Replaces the pool of an HTTP/2 connection, and makes its <see cref="ConnectionMemory"/> a feature of its
+    /// requests.
+    /// </summary>
     public static void Attach(ConnectionContext connection)
     {
         ConnectionMemory memory = connection.Features.GetRequiredFeature<ClientPipeWriter>().Memory;
@@ -29,7 +36,10 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
     }
 
     /// <summary>Keeps the charge for a stream whose handler has returned, until its response has left.</summary>
-    /// <remarks>Kestrel keeps the whole stream that long, but has no event for its end. It returns the response's last buffer then.</remarks>
+    /// <remarks>
+    /// Kestrel keeps the whole stream that long, but has no event for its end. It returns the response's last buffer
+    /// then.
+    /// </remarks>
     /// <param name="streamBytes">The work that was charged for the stream.</param>
     public static void ReleaseWhenSent(PipeWriter response, ConnectionMemory memory, long streamBytes)
     {
@@ -93,7 +103,8 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
             // The handle from Pin unpins the underlying memory.
         }
 
-        protected override bool TryGetArray(out ArraySegment<byte> segment) => MemoryMarshal.TryGetArray(_bytes, out segment);
+        protected override bool TryGetArray(out ArraySegment<byte> segment) =>
+            MemoryMarshal.TryGetArray(_bytes, out segment);
 
         protected override void Dispose(bool disposing)
         {

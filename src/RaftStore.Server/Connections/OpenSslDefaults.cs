@@ -3,10 +3,14 @@ using System.Security.Cryptography;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Sets two options of OpenSSL 3 that .NET does not expose (ADR 44). They affect every later TLS connection of the process, so only the program
-/// applies them, and never an embedded server.</summary>
-/// <remarks>Idle connections release their record buffers, and a server that asks for client certificates does not resume sessions. .NET can turn off
-/// resumption too, but it then creates an <c>SSL_CTX</c> for each connection.</remarks>
+/// <summary>
+/// Sets two options of OpenSSL 3 that .NET does not expose (ADR 44). They affect every later TLS connection of the
+/// process, so only the program applies them, and never an embedded server.
+/// </summary>
+/// <remarks>
+/// Idle connections release their record buffers, and a server that asks for client certificates does not resume
+/// sessions. .NET can turn off resumption too, but it then creates an <c>SSL_CTX</c> for each connection.
+/// </remarks>
 internal static unsafe partial class OpenSslDefaults
 {
     private const string Library = "libssl.so.3";
@@ -20,9 +24,14 @@ internal static unsafe partial class OpenSslDefaults
     /// <summary>True if OpenSSL itself keeps sessions with client certificates from being resumed.</summary>
     public static bool AreApplied { get; private set; }
 
-    /// <summary>Call this once, before the first TLS connection. It does nothing unless .NET uses OpenSSL 3 on Linux.</summary>
-    public static void Apply() => AreApplied = OperatingSystem.IsLinux() && SafeEvpPKeyHandle.OpenSslVersion >> 28 == 3
-        && AddConstructor(ExIndexSslCtx, 0, 0, &OnNewContext, 0, 0) >= 0;
+    /// <summary>
+    /// Call this once, before the first TLS connection. It does nothing unless .NET uses OpenSSL 3 on Linux.
+    /// </summary>
+    public static void Apply() =>
+        AreApplied =
+            OperatingSystem.IsLinux()
+            && SafeEvpPKeyHandle.OpenSslVersion >> 28 == 3
+            && AddConstructor(ExIndexSslCtx, 0, 0, &OnNewContext, 0, 0) >= 0;
 
     [UnmanagedCallersOnly]
     private static void OnNewContext(nint context, nint item, nint data, int index, nint number, nint pointer)
@@ -32,11 +41,18 @@ internal static unsafe partial class OpenSslDefaults
     }
 
     [UnmanagedCallersOnly]
-    private static int IsNotResumable(nint connection, int isForwardSecure) => GetVerifyMode(connection) == VerifyNone ? 0 : 1;
+    private static int IsNotResumable(nint connection, int isForwardSecure) =>
+        GetVerifyMode(connection) == VerifyNone ? 0 : 1;
 
     [LibraryImport(Library, EntryPoint = "CRYPTO_get_ex_new_index")]
     private static partial int AddConstructor(
-        int kind, nint number, nint pointer, delegate* unmanaged<nint, nint, nint, int, nint, nint, void> onNew, nint onCopy, nint onFree);
+        int kind,
+        nint number,
+        nint pointer,
+        delegate* unmanaged<nint, nint, nint, int, nint, nint, void> onNew,
+        nint onCopy,
+        nint onFree
+    );
 
     [LibraryImport(Library, EntryPoint = "SSL_CTX_ctrl")]
     private static partial nint Control(nint context, int command, nint number, nint pointer);

@@ -4,8 +4,10 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Closes a connection at shutdown if the connection still waits for its first bytes or its TLS handshake; otherwise it would delay Kestrel's
-/// shutdown. Dispose of this object when HTTP takes over.</summary>
+/// <summary>
+/// Closes a connection at shutdown if the connection still waits for its first bytes or its TLS handshake; otherwise it
+/// would delay Kestrel's shutdown. Dispose of this object when HTTP takes over.
+/// </summary>
 internal sealed class PendingConnection : IDisposable
 {
     private readonly CancellationTokenRegistration _shutdown;
@@ -14,8 +16,12 @@ internal sealed class PendingConnection : IDisposable
     public PendingConnection(ConnectionContext connection)
     {
         connection.Features.Set(this);
-        _shutdown = connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().ConnectionClosedRequested
-            .UnsafeRegister(static opening => ((ConnectionContext)opening!).Abort(), connection);
+        _shutdown = connection
+            .Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>()
+            .ConnectionClosedRequested.UnsafeRegister(
+                static opening => ((ConnectionContext)opening!).Abort(),
+                connection
+            );
     }
 
     /// <inheritdoc/>

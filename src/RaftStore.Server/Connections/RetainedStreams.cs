@@ -1,8 +1,13 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Charges a connection for the HTTP/2 streams that Kestrel keeps while they have no handler (ADR 50). Thread-safe.</summary>
-/// <remarks>Kestrel drains a stream whose body has not ended, even if it has rejected the request itself, and it pools finished streams. Both keep their
-/// headers. Kestrel has no events for this, so this class follows the client's frames, which it sees first.</remarks>
+/// <summary>
+/// Charges a connection for the HTTP/2 streams that Kestrel keeps while they have no handler (ADR 50). Thread-safe.
+/// </summary>
+/// <remarks>
+/// Kestrel drains a stream whose body has not ended, even if it has rejected the request itself, and it pools finished
+/// streams. Both keep their headers. Kestrel has no events for this, so this class follows the client's frames, which
+/// it sees first.
+/// </remarks>
 internal sealed class RetainedStreams(ConnectionMemory memory)
 {
     /// <summary>How long Kestrel drains a stream, and how long it pools one. It has no setting for either.</summary>
@@ -11,10 +16,15 @@ internal sealed class RetainedStreams(ConnectionMemory memory)
     /// <summary>The size of Kestrel's pool.</summary>
     private const int MaxPooled = 100;
 
-    /// <summary>This much of the pool is not charged, so that a client with a few requests at once needs no permit while it is idle.</summary>
+    /// <summary>
+    /// This much of the pool is not charged, so that a client with a few requests at once needs no permit while it is
+    /// idle.
+    /// </summary>
     private const int FreePoolBytes = 64 << 10;
 
-    /// <summary>Only a handler sees a request's headers, so a stream without one pays for the longest that are allowed.</summary>
+    /// <summary>
+    /// Only a handler sees a request's headers, so a stream without one pays for the longest that are allowed.
+    /// </summary>
     private const int RejectedBytes = 80 << 10;
 
     private readonly Lock _gate = new();
@@ -62,7 +72,10 @@ internal sealed class RetainedStreams(ConnectionMemory memory)
         }
     }
 
-    /// <summary>Charges the new streams, after they have had their turn on the thread pool. One that was only late is released when it begins.</summary>
+    /// <summary>
+    /// Charges the new streams, after they have had their turn on the thread pool. One that was only late is released
+    /// when it begins.
+    /// </summary>
     public void ChargeRejected(long nowMs)
     {
         lock (_gate)

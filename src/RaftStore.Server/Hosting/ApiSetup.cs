@@ -16,12 +16,20 @@ namespace RaftStore.Server.Hosting;
 /// <summary>Sets up the request pipeline and the endpoints of both APIs.</summary>
 internal static class ApiSetup
 {
-    /// <summary>Registers the dependencies of the middleware and the endpoints, other than the node's services.</summary>
+    /// <summary>
+    /// Registers the dependencies of the middleware and the endpoints, other than the node's services.
+    /// </summary>
     public static void AddApi(this IServiceCollection services)
     {
         // Create the meter through the factory, so that several servers in one process have separate metrics.
-        services.AddMetrics().AddSingleton(provider => provider.GetRequiredService<IMeterFactory>().Create(RequestTelemetry.SourceName, ServerVersion.Text))
-            .AddSingleton<PrometheusExporter>().AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeTelemetry>();
+        services
+            .AddMetrics()
+            .AddSingleton(provider =>
+                provider.GetRequiredService<IMeterFactory>().Create(RequestTelemetry.SourceName, ServerVersion.Text)
+            )
+            .AddSingleton<PrometheusExporter>()
+            .AddSingleton<ServerMetrics>()
+            .AddSingleton<INodeObserver, NodeTelemetry>();
         services.AddSingleton<MemberProxy>();
         OpenApiEndpoint.AddServices(services);
         services.AddStoreApi();
@@ -30,7 +38,11 @@ internal static class ApiSetup
     /// <summary>Registers those that the simulator uses too.</summary>
     public static void AddStoreApi(this IServiceCollection services)
     {
-        services.AddSingleton<RequestScope>().AddSingleton<RequestValidator>().AddSingleton<NodeStateGuard>().AddSingleton<AccessControl>();
+        services
+            .AddSingleton<RequestScope>()
+            .AddSingleton<RequestValidator>()
+            .AddSingleton<NodeStateGuard>()
+            .AddSingleton<AccessControl>();
         services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>();
         services.AddSingleton<RequestTelemetry>().AddSingleton<InternalErrorReporter>();
         EtcdEndpoints.AddServices(services);
@@ -51,7 +63,10 @@ internal static class ApiSetup
         MapMachineEndpoints(app);
         if (app.Services.GetRequiredService<ServerSettings>().ServesEtcd)
         {
-            EtcdMetrics.AddTo(app.Services.GetRequiredService<PrometheusExporter>(), app.Services.GetRequiredService<EtcdMethodMapper>().Methods);
+            EtcdMetrics.AddTo(
+                app.Services.GetRequiredService<PrometheusExporter>(),
+                app.Services.GetRequiredService<EtcdMethodMapper>().Methods
+            );
         }
     }
 
@@ -69,8 +84,10 @@ internal static class ApiSetup
         app.UseMiddleware<WriteGuardMiddleware>();
     }
 
-    /// <summary>Maps the endpoints that need no real machine, so that the simulator serves them too. Each class maps its own routes, with their permissions and
-    /// descriptions.</summary>
+    /// <summary>
+    /// Maps the endpoints that need no real machine, so that the simulator serves them too. Each class maps its own
+    /// routes, with their permissions and descriptions.
+    /// </summary>
     public static void MapStoreEndpoints(this IEndpointRouteBuilder app)
     {
         app.Create<KvEndpoints>().Map(app);

@@ -1,6 +1,9 @@
 namespace RaftStore.Server.Hosting;
 
-/// <summary>Drops a line if an application's logger throws. Kestrel logs on threads of its own, where an exception would end the application.</summary>
+/// <summary>
+/// Drops a line if an application's logger throws. Kestrel logs on threads of its own, where an exception would end the
+/// application.
+/// </summary>
 internal sealed class GuardedLoggerFactory(ILoggerFactory loggers) : ILoggerFactory
 {
     /// <inheritdoc/>
@@ -42,7 +45,13 @@ internal sealed class GuardedLoggerFactory(ILoggerFactory loggers) : ILoggerFact
             }
         }
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        )
         {
             try
             {

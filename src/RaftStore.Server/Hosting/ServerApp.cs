@@ -23,7 +23,10 @@ namespace RaftStore.Server.Hosting;
 /// <summary>Builds the web application: Kestrel with its limits, the services and the APIs.</summary>
 internal static class ServerApp
 {
-    /// <summary>The maximum length of the request line. Any key up to 10 KiB fits; longer keys may have to be sent in a transaction.</summary>
+    /// <summary>
+    /// The maximum length of the request line. Any key up to 10 KiB fits; longer keys may have to be sent in a
+    /// transaction.
+    /// </summary>
     private const int MaxRequestLineBytes = 32 << 10;
 
     private const int MaxRequestHeaderBytes = 32 << 10;
@@ -31,18 +34,28 @@ internal static class ServerApp
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>If a body or a response is transferred more slowly than this, the server aborts it after a grace period.</summary>
+    /// <summary>
+    /// If a body or a response is transferred more slowly than this, the server aborts it after a grace period.
+    /// </summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 1024, gracePeriod: TimeSpan.FromSeconds(5));
 
     private static readonly Encoding Digits = new ContentLengthHeaderEncoding();
     private static readonly Encoding Authority = new AuthorityHeaderEncoding();
 
     /// <summary>Builds the app without starting it or writing to disk.</summary>
-    public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers, Action<IWebHostBuilder>? configure = null)
+    public static WebApplication Build(
+        ServerSettings settings,
+        NodeHost host,
+        ILoggerFactory loggers,
+        Action<IWebHostBuilder>? configure = null
+    )
     {
-        // Require CR LF line endings, because HTTP parsers disagree on whether a bare LF ends a header. This Kestrel switch affects the whole process.
+        // Require CR LF line endings, because HTTP parsers disagree on whether a bare LF ends a header. This Kestrel
+        // switch affects the whole process.
         AppContext.SetSwitch("Microsoft.AspNetCore.Server.Kestrel.DisableHttp1LineFeedTerminators", true);
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "raftstore" });
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(
+            new WebApplicationOptions { ApplicationName = "raftstore" }
+        );
         builder.Services.AddSingleton(loggers);
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(ConfigureKestrel);
@@ -52,27 +65,40 @@ internal static class ServerApp
             sockets.Backlog = ClientSocketOptions.Backlog;
             sockets.MaxReadBufferSize = host.Budget.ReadAheadBytes;
 
-            // Requests run on the thread that completes the socket operation. Inline scheduling is safe in any host, because no handler blocks.
+            // Requests run on the thread that completes the socket operation. Inline scheduling is safe in any host,
+            // because no handler blocks.
             sockets.UnsafePreferInlineScheduling = true;
         });
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
-        builder.Services.AddSingleton(host).AddSingleton<MemberHost>(host).AddSingleton<ReplicaHost>(host).AddSingleton(host.Time).AddSingleton(host.Budget);
+        builder
+            .Services.AddSingleton(host)
+            .AddSingleton<MemberHost>(host)
+            .AddSingleton<ReplicaHost>(host)
+            .AddSingleton(host.Time)
+            .AddSingleton(host.Budget);
         builder.Services.AddSingleton<IHostLifetime, EmbeddedHostLifetime>();
         builder.Services.AddSingleton<ClientConnections>();
         AddServices(builder.Services, settings, host.Supervisor, loggers);
         builder.Services.AddApi();
 
-        // The shutdown timeout is longer than the request timeout, so running requests have time to finish. A connection outlasts the shutdown timeout only if
-        // its client stops sending or reading.
-        builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
+        // The shutdown timeout is longer than the request timeout, so running requests have time to finish. A
+        // connection outlasts the shutdown timeout only if its client stops sending or reading.
+        builder.Services.Configure<HostOptions>(options =>
+            options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500)
+        );
         configure?.Invoke(builder.WebHost);
         WebApplication app = builder.Build();
         app.UseApi();
         return app;
     }
 
-    private static void AddServices(IServiceCollection services, ServerSettings settings, Supervisor supervisor, ILoggerFactory loggers)
+    private static void AddServices(
+        IServiceCollection services,
+        ServerSettings settings,
+        Supervisor supervisor,
+        ILoggerFactory loggers
+    )
     {
         services.AddSingleton<ClientLimits>();
         services.AddSingleton<FairQueuing>();
@@ -106,7 +132,12 @@ internal static class ServerApp
 
         if (settings.Audit is { } audit)
         {
-            services.AddSingleton(_ => new AuditLog(audit, settings.Name, supervisor, loggers.CreateLogger("RaftStore.Audit")));
+            services.AddSingleton(_ => new AuditLog(
+                audit,
+                settings.Name,
+                supervisor,
+                loggers.CreateLogger("RaftStore.Audit")
+            ));
         }
     }
 
@@ -116,12 +147,17 @@ internal static class ServerApp
         kestrel.AddServerHeader = false;
         kestrel.AllowResponseHeaderCompression = false;
         kestrel.AllowAlternateSchemes = true;
-        kestrel.RequestHeaderEncodingSelector = static name => name == HeaderNames.ContentLength ? Digits : name == ":authority" ? Authority : null!;
+        kestrel.RequestHeaderEncodingSelector = static name =>
+            name == HeaderNames.ContentLength ? Digits
+            : name == ":authority" ? Authority
+            : null!;
         kestrel.ConfigureEndpointDefaults(connections.Configure);
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;
         limits.Http2.MaxStreamsPerConnection = connections.MaxStreams;
-        limits.Http2.InitialConnectionWindowSize = kestrel.ApplicationServices.GetRequiredService<NodeHost>().Budget.ReceiveWindowBytes;
+        limits.Http2.InitialConnectionWindowSize = kestrel
+            .ApplicationServices.GetRequiredService<NodeHost>()
+            .Budget.ReceiveWindowBytes;
         limits.Http2.InitialStreamWindowSize = limits.Http2.InitialConnectionWindowSize / 4 * 3;
         limits.MaxRequestBodySize = Kv.HardLimits.MaxValueBytes;
         limits.MaxRequestLineSize = MaxRequestLineBytes;

@@ -15,13 +15,20 @@ internal static partial class ServerLog
     [LoggerMessage(1003, LogLevel.Information, "Stopped in term {Term} at applied index {AppliedIndex}")]
     public static partial void Stopped(ILogger logger, long term, long appliedIndex);
 
-    [LoggerMessage(1004, LogLevel.Warning,
-        "Other machines can reach this node, and it has neither TLS nor authentication: anyone who reaches it can read and write everything")]
+    [LoggerMessage(
+        1004,
+        LogLevel.Warning,
+        "Other machines can reach this node, and it has neither TLS nor authentication: anyone who reaches it can read and write everything"
+    )]
     public static partial void Insecure(ILogger logger);
 
     [LoggerMessage(1005, LogLevel.Debug, "The start failed")]
     public static partial void StartFailed(ILogger logger, Exception exception);
 
-    [LoggerMessage(1008, LogLevel.Warning, "This node stores its data through {FileSystem}, which is not meant for production")]
+    [LoggerMessage(
+        1008,
+        LogLevel.Warning,
+        "This node stores its data through {FileSystem}, which is not meant for production"
+    )]
     public static partial void NotForProduction(ILogger logger, string fileSystem);
 }

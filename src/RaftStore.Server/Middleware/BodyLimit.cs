@@ -12,6 +12,11 @@ internal static class BodyLimits
     public static readonly BodyLimit SmallJson = Json(16 << 10);
 
     /// <summary>Creates a limit for JSON documents with the given maximum length.</summary>
-    public static BodyLimit Json(int maxBytes) => bytes => ValueTask.FromResult(
-        bytes <= maxBytes ? null : new Problem(ProblemType.InvalidRequest, $"The body is longer than {maxBytes} bytes."));
+    public static BodyLimit Json(int maxBytes) =>
+        bytes =>
+            ValueTask.FromResult(
+                bytes <= maxBytes
+                    ? null
+                    : new Problem(ProblemType.InvalidRequest, $"The body is longer than {maxBytes} bytes.")
+            );
 }

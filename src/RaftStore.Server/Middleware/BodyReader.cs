@@ -6,29 +6,42 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all endpoints share
-/// <see cref="MemoryBudget.Requests"/>.</summary>
+/// <summary>
+/// Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all
+/// endpoints share <see cref="MemoryBudget.Requests"/>.
+/// </summary>
 internal sealed class BodyReader(MemoryBudget budget)
 {
     /// <summary>This many bytes of a body must arrive within each <see cref="ReadTimeout"/>.</summary>
     private const int StepBytes = 4 << 10;
 
-    /// <summary>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. A client could send almost a whole megabyte at
-    /// once and then stall for 15 minutes.</summary>
+    /// <summary>
+    /// Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. A client could
+    /// send almost a whole megabyte at once and then stall for 15 minutes.
+    /// </summary>
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long to wait before aborting a connection. The wait lets the error response reach the client.</summary>
+    /// <summary>
+    /// How long to wait before aborting a connection. The wait lets the error response reach the client.
+    /// </summary>
     private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
 
-    private static readonly Problem TimedOut =
-        new(ProblemType.RequestTimeout, $"The value stopped arriving: less than {StepBytes} bytes came in {ReadTimeout.TotalSeconds} s.");
+    private static readonly Problem TimedOut = new(
+        ProblemType.RequestTimeout,
+        $"The value stopped arriving: less than {StepBytes} bytes came in {ReadTimeout.TotalSeconds} s."
+    );
 
     /// <summary>Reads a whole JSON document, without parsing it.</summary>
     /// <returns>Null if <paramref name="body"/> holds the document; otherwise the error to respond with.</returns>
-    public ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body) => MediaTypes.IsJson(context.Request.ContentType)
-        ? ReadAsync(context, policy, body)
-        : ValueTask.FromResult<Problem?>(
-            new Problem(ProblemType.UnsupportedMediaType, "The body must be a JSON object, sent with Content-Type: application/json (curl --json does that)."));
+    public ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body) =>
+        MediaTypes.IsJson(context.Request.ContentType)
+            ? ReadAsync(context, policy, body)
+            : ValueTask.FromResult<Problem?>(
+                new Problem(
+                    ProblemType.UnsupportedMediaType,
+                    "The body must be a JSON object, sent with Content-Type: application/json (curl --json does that)."
+                )
+            );
 
     /// <summary>Reads a whole body.</summary>
     /// <returns>Null if <paramref name="body"/> holds the whole body; otherwise the error to respond with.</returns>
@@ -44,8 +57,8 @@ internal sealed class BodyReader(MemoryBudget budget)
             }
             else
             {
-                // With Expect: 100-continue, a rejected client sends no body. Close the connection, or the server would mistake the client's next request for
-                // the missing body.
+                // With Expect: 100-continue, a rejected client sends no body. Close the connection, or the server would
+                // mistake the client's next request for the missing body.
                 context.Response.Headers.Connection = "close";
             }
 
@@ -54,7 +67,8 @@ internal sealed class BodyReader(MemoryBudget budget)
 
         if (http.ContentLength is not { } length || length > Kv.HardLimits.MaxValueBytes)
         {
-            // Kestrel's limit includes the chunk framing, so it would reject a chunked value that is just below our limit.
+            // Kestrel's limit includes the chunk framing, so it would reject a chunked value that is just below our
+            // limit.
             RemoveKestrelLimit(context);
         }
 
@@ -82,12 +96,22 @@ internal sealed class BodyReader(MemoryBudget budget)
     }
 
     /// <summary>Reads a long body. It gets a permit for its announced length before it gets a buffer.</summary>
-    private async ValueTask<Problem?> ReadLongAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body, ReadResult read)
+    private async ValueTask<Problem?> ReadLongAsync(
+        HttpContext context,
+        EndpointPolicy policy,
+        BodyBuffer body,
+        ReadResult read
+    )
     {
         PipeReader reader = context.Request.BodyReader;
         RequestMemory memory = new(budget.Requests, context);
-        using ITimer timeout = budget.Supervisor.StartTimer(Job.Request, () => memory.Abort(TimedOut), Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        for (long nextStepBytes = 0; ;)
+        using ITimer timeout = budget.Supervisor.StartTimer(
+            Job.Request,
+            () => memory.Abort(TimedOut),
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
+        for (long nextStepBytes = 0; ; )
         {
             long length = memory.SentBytes = body.Length + read.Buffer.Length;
             long capacityBytes = context.Request.ContentLength ?? (long)BitOperations.RoundUpToPowerOf2((ulong)length);
@@ -136,7 +160,9 @@ internal sealed class BodyReader(MemoryBudget budget)
         }
     }
 
-    /// <exception cref="ConnectionResetException">The client has left since the read. Kestrel's reader knows that before <c>RequestAborted</c>.</exception>
+    /// <exception cref="ConnectionResetException">
+    /// The client has left since the read. Kestrel's reader knows that before <c>RequestAborted</c>.
+    /// </exception>
     private static void Advance(PipeReader reader, SequencePosition consumed, SequencePosition examined)
     {
         try
@@ -149,7 +175,9 @@ internal sealed class BodyReader(MemoryBudget budget)
         }
     }
 
-    /// <summary>Otherwise the server would wait five more seconds for the rest of the body, which may never arrive.</summary>
+    /// <summary>
+    /// Otherwise the server would wait five more seconds for the rest of the body, which may never arrive.
+    /// </summary>
     private static void CloseAfterResponse(HttpContext context)
     {
         context.Response.Headers.Connection = "close";
@@ -162,9 +190,12 @@ internal sealed class BodyReader(MemoryBudget budget)
         ((HttpContext)context).Abort();
     }
 
-    /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. Without a limit, Kestrel drains a rejected body for up to
-    /// five seconds. Some clients send their whole body before they read the response. If Kestrel did not drain a rejected body, a client that is still sending
-    /// would get a connection reset instead of the error response.</summary>
+    /// <summary>
+    /// Removes Kestrel's limit for this body, because this class counts the bytes itself. Without a limit, Kestrel
+    /// drains a rejected body for up to five seconds. Some clients send their whole body before they read the response.
+    /// If Kestrel did not drain a rejected body, a client that is still sending would get a connection reset instead of
+    /// the error response.
+    /// </summary>
     public static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)

@@ -3,8 +3,10 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Sets the headers that every response has.</summary>
 internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
 {
-    /// <summary>The cluster id header. In a response, the header names this node's cluster. In a request, the header names the cluster that the client
-    /// expects.</summary>
+    /// <summary>
+    /// The cluster id header. In a response, the header names this node's cluster. In a request, the header names the
+    /// cluster that the client expects.
+    /// </summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     /// <summary>The header with the name of the responding node.</summary>
@@ -14,8 +16,10 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     private const string LeaderHeader = "RaftStore-Leader";
     private const string TermHeader = "RaftStore-Term";
 
-    /// <summary>Cached header values for the leader and the term. The leader's name and the term change only after an election or a membership
-    /// change.</summary>
+    /// <summary>
+    /// Cached header values for the leader and the term. The leader's name and the term change only after an election
+    /// or a membership change.
+    /// </summary>
     private LeaderHeaderCache _texts = LeaderHeaderCache.Unknown;
 
     /// <summary>The id of this node's cluster, which never changes; null until the cluster is bootstrapped.</summary>
@@ -24,7 +28,9 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     /// <inheritdoc cref="_clusterText"/>
     public string? ClusterText => _clusterText ??= node.Cluster == ClusterId.None ? null : node.Cluster.ToString();
 
-    /// <summary>Sets the headers, with the revision that the response refers to: by default, this node's latest.</summary>
+    /// <summary>
+    /// Sets the headers, with the revision that the response refers to: by default, this node's latest.
+    /// </summary>
     public void Apply(HttpResponse response, long? revision = null)
     {
         long shown = revision ?? node.View?.Revision ?? 0;

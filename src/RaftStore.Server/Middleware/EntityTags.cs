@@ -9,7 +9,9 @@ namespace RaftStore.Server.Middleware;
 /// <param name="Revision">The tag's revision; 0 means that the key does not exist.</param>
 internal readonly record struct EntityTag(bool IsGiven, bool IsAny, long Revision)
 {
-    /// <summary>True if the tag matches a key with the given mod revision. Pass a mod revision of 0 if the key does not exist.</summary>
+    /// <summary>
+    /// True if the tag matches a key with the given mod revision. Pass a mod revision of 0 if the key does not exist.
+    /// </summary>
     public bool Matches(long modRevision) => IsAny ? modRevision != 0 : modRevision == Revision;
 }
 
@@ -38,15 +40,22 @@ internal static class EntityTags
                 return null;
             }
 
-            if (trimmed.Length > 2 && trimmed[0] == '"' && trimmed[^1] == '"'
-                && Digits.TryParse(trimmed[1..^1], out long revision))
+            if (
+                trimmed.Length > 2
+                && trimmed[0] == '"'
+                && trimmed[^1] == '"'
+                && Digits.TryParse(trimmed[1..^1], out long revision)
+            )
             {
                 tag = new EntityTag(IsGiven: true, IsAny: false, revision);
                 return null;
             }
         }
 
-        return new Problem(ProblemType.InvalidCondition, $"{header} must be one mod revision in double quotes, such as \"5\", or *.");
+        return new Problem(
+            ProblemType.InvalidCondition,
+            $"{header} must be one mod revision in double quotes, such as \"5\", or *."
+        );
     }
 
     /// <summary>Refuses a condition on a request that would ignore it.</summary>
@@ -59,7 +68,10 @@ internal static class EntityTags
             return null;
         }
 
-        return new Problem(ProblemType.InvalidCondition, $"If-Match and If-None-Match apply to one key, not to {subject}.");
+        return new Problem(
+            ProblemType.InvalidCondition,
+            $"If-Match and If-None-Match apply to one key, not to {subject}."
+        );
     }
 
     /// <summary>Parses the <c>If-Match</c> and <c>If-None-Match</c> headers of a write.</summary>
@@ -83,12 +95,18 @@ internal static class EntityTags
 
         if (match.IsGiven && noneMatch.IsGiven)
         {
-            return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match contradict each other on a write. Use one.");
+            return new Problem(
+                ProblemType.InvalidCondition,
+                "If-Match and If-None-Match contradict each other on a write. Use one."
+            );
         }
 
         if (noneMatch.IsGiven && !noneMatch.IsAny)
         {
-            return new Problem(ProblemType.InvalidCondition, "If-None-Match on a write must be *, which means: write only if the key does not exist.");
+            return new Problem(
+                ProblemType.InvalidCondition,
+                "If-None-Match on a write must be *, which means: write only if the key does not exist."
+            );
         }
 
         if (noneMatch.IsGiven)
@@ -97,7 +115,9 @@ internal static class EntityTags
             return null;
         }
 
-        condition = match.IsAny ? new KvCondition(KvConditionKind.Exists, 0) : new KvCondition(KvConditionKind.ModRevisionIs, match.Revision);
+        condition = match.IsAny
+            ? new KvCondition(KvConditionKind.Exists, 0)
+            : new KvCondition(KvConditionKind.ModRevisionIs, match.Revision);
         return null;
     }
 }

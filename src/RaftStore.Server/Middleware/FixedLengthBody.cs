@@ -1,6 +1,8 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Writes a body whose length is known in advance. The response to a HEAD request has only the body's type and length.</summary>
+/// <summary>
+/// Writes a body whose length is known in advance. The response to a HEAD request has only the body's type and length.
+/// </summary>
 internal static class FixedLengthBody
 {
     /// <summary>Writes these bytes.</summary>

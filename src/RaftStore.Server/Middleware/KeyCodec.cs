@@ -21,13 +21,20 @@ internal enum KeyDecodeResult
 /// <summary>Decodes text from a request target into bytes. Percent-encoding is decoded exactly once.</summary>
 internal static class KeyCodec
 {
-    private static readonly SearchValues<char> Base64Alphabet = SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_=");
+    private static readonly SearchValues<char> Base64Alphabet = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_="
+    );
 
     /// <summary>Decodes percent-encoding.</summary>
     /// <param name="text">ASCII text. The server checks that every request target is ASCII.</param>
     /// <param name="plusIsSpace">True to decode <c>+</c> as a space, as in a query; false for a path.</param>
     /// <param name="length">Bytes written.</param>
-    public static KeyDecodeResult DecodePercent(ReadOnlySpan<char> text, bool plusIsSpace, Span<byte> target, out int length)
+    public static KeyDecodeResult DecodePercent(
+        ReadOnlySpan<char> text,
+        bool plusIsSpace,
+        Span<byte> target,
+        out int length
+    )
     {
         length = 0;
         int i = 0;
@@ -41,7 +48,11 @@ internal static class KeyCodec
             char symbol = text[i++];
             if (symbol == '%')
             {
-                if (i + 2 > text.Length || Convert.FromHexString(text.Slice(i, 2), target.Slice(length, 1), out _, out _) != OperationStatus.Done)
+                if (
+                    i + 2 > text.Length
+                    || Convert.FromHexString(text.Slice(i, 2), target.Slice(length, 1), out _, out _)
+                        != OperationStatus.Done
+                )
                 {
                     return KeyDecodeResult.BadPercent;
                 }

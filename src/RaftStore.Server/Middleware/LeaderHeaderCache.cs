@@ -4,8 +4,10 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The leader's name and the term as text, cached until either changes. Immutable.</summary>
-/// <remarks>The cache is also refreshed when the configuration changes. A node that has just joined replays old configurations, so it may know the leader's id
-/// before it knows the leader's name.</remarks>
+/// <remarks>
+/// The cache is also refreshed when the configuration changes. A node that has just joined replays old configurations,
+/// so it may know the leader's id before it knows the leader's name.
+/// </remarks>
 internal sealed class LeaderHeaderCache
 {
     /// <summary>The header values to use before the node has a status.</summary>
@@ -34,5 +36,6 @@ internal sealed class LeaderHeaderCache
     public string TermText { get; }
 
     /// <summary>True if the header values still match the status.</summary>
-    public bool Matches(NodeStatus status) => status.Leader == _leader && status.Term == _term && ReferenceEquals(status.Configuration, _members);
+    public bool Matches(NodeStatus status) =>
+        status.Leader == _leader && status.Term == _term && ReferenceEquals(status.Configuration, _members);
 }

@@ -1,10 +1,14 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Redirects a request with <c>redirect=true</c> to the leader. All cluster-wide endpoints support redirects, but node-specific endpoints do
-/// not.</summary>
+/// <summary>
+/// Redirects a request with <c>redirect=true</c> to the leader. All cluster-wide endpoints support redirects, but
+/// node-specific endpoints do not.
+/// </summary>
 internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService node, CommonHeaders common)
 {
-    /// <summary>Redirects the request, or passes it on if this node is the leader or does not know the leader's address.</summary>
+    /// <summary>
+    /// Redirects the request, or passes it on if this node is the leader or does not know the leader's address.
+    /// </summary>
     public Task InvokeAsync(HttpContext context)
     {
         ApiRequest request = ApiRequest.Of(context);
@@ -24,8 +28,14 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
         common.Apply(response);
         response.StatusCode = StatusCodes.Status307TemporaryRedirect;
         response.Headers.Location = address + request.Target.PathAndQuery;
-        ReadOnlySpan<byte> outcome = WriteGuardMiddleware.IsIdempotent(context.Request) ? "{\"outcome\":\"unknown\"}"u8 : "{\"outcome\":\"not-applied\"}"u8;
-        FixedLengthBody.Write(response, MediaTypes.Json, ProblemWriter.IsWrite(context.Request.Method) ? outcome : "{}"u8);
+        ReadOnlySpan<byte> outcome = WriteGuardMiddleware.IsIdempotent(context.Request)
+            ? "{\"outcome\":\"unknown\"}"u8
+            : "{\"outcome\":\"not-applied\"}"u8;
+        FixedLengthBody.Write(
+            response,
+            MediaTypes.Json,
+            ProblemWriter.IsWrite(context.Request.Method) ? outcome : "{}"u8
+        );
         return Task.CompletedTask;
     }
 
@@ -50,6 +60,9 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
     private string? OtherLeaderAddress()
     {
         NodeId leader = node.Status.Leader;
-        return !leader.IsNone && leader != node.Id && node.Members?.Find(leader)?.ClientAddress is { Length: > 0 } address ? address : null;
+        return
+            !leader.IsNone && leader != node.Id && node.Members?.Find(leader)?.ClientAddress is { Length: > 0 } address
+            ? address
+            : null;
     }
 }

@@ -10,8 +10,11 @@ internal static class LockNames
     public static bool TryDecode(ReadOnlySpan<char> text, out string name)
     {
         byte[] bytes = new byte[LockClaim.MaxTextBytes];
-        name = KeyCodec.DecodePercent(text, plusIsSpace: false, bytes, out int length) == KeyDecodeResult.Done && Utf8.IsValid(bytes.AsSpan(0, length))
-            ? Encoding.UTF8.GetString(bytes, 0, length) : "";
+        name =
+            KeyCodec.DecodePercent(text, plusIsSpace: false, bytes, out int length) == KeyDecodeResult.Done
+            && Utf8.IsValid(bytes.AsSpan(0, length))
+                ? Encoding.UTF8.GetString(bytes, 0, length)
+                : "";
         return LockClaim.IsName(name);
     }
 }

@@ -5,14 +5,18 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Limits long-running requests over HTTP/2: their number on one connection (<see cref="LongRunningRequestLimiter"/>), and their memory on all
-/// connections together. An HTTP/1.1 request has a connection to itself, which the <see cref="ConnectionLimiter"/> has counted.</summary>
+/// <summary>
+/// Limits long-running requests over HTTP/2: their number on one connection (<see cref="LongRunningRequestLimiter"/>),
+/// and their memory on all connections together. An HTTP/1.1 request has a connection to itself, which the
+/// <see cref="ConnectionLimiter"/> has counted.
+/// </summary>
 internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeService node, WatchService watches)
 {
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
     public Task InvokeAsync(HttpContext context) =>
         ApiRequest.Of(context).Policy.IsLongRunning && context.Features.Get<LongRunningRequestLimiter>() is { } requests
-            ? CountAsync(context, requests) : next(context);
+            ? CountAsync(context, requests)
+            : next(context);
 
     private async Task CountAsync(HttpContext context, LongRunningRequestLimiter requests)
     {
@@ -23,14 +27,17 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeServi
         try
         {
             Problem? overloaded = requests.Enter();
-            using MemoryLimiter.Permit? permit = overloaded is null ? node.Budget.Streams.TryAcquire(ClientId.Of(request.Caller), bytes) : null;
+            using MemoryLimiter.Permit? permit = overloaded is null
+                ? node.Budget.Streams.TryAcquire(ClientId.Of(request.Caller), bytes)
+                : null;
             if (permit is null)
             {
                 request.Problem = overloaded ?? watches.Refuse(request.Caller);
                 return;
             }
 
-            // The stream has its own permit while it runs, so that idle watches leave the connection room for other requests.
+            // The stream has its own permit while it runs, so that idle watches leave the connection room for other
+            // requests.
             movedBytes = bytes;
             connection?.AddWork(-movedBytes);
             await next(context);

@@ -21,9 +21,13 @@ internal static class MediaTypes
 
     /// <summary>True if a <c>Content-Type</c> is JSON, with any parameters.</summary>
     public static bool IsJson(string? contentType) =>
-        MediaTypeHeaderValue.TryParse(contentType, out MediaTypeHeaderValue? type) && type.MediaType.Equals(Json, StringComparison.OrdinalIgnoreCase);
+        MediaTypeHeaderValue.TryParse(contentType, out MediaTypeHeaderValue? type)
+        && type.MediaType.Equals(Json, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>True if an <c>Accept</c> header names exactly this type (no wildcard), with a weight above zero.</summary>
-    public static bool Accepts(StringValues accept, string mediaType) => MediaTypeHeaderValue.TryParseList(accept, out IList<MediaTypeHeaderValue>? types)
+    /// <summary>
+    /// True if an <c>Accept</c> header names exactly this type (no wildcard), with a weight above zero.
+    /// </summary>
+    public static bool Accepts(StringValues accept, string mediaType) =>
+        MediaTypeHeaderValue.TryParseList(accept, out IList<MediaTypeHeaderValue>? types)
         && types.Any(type => type.MediaType.Equals(mediaType, StringComparison.OrdinalIgnoreCase) && type.Quality != 0);
 }

@@ -15,15 +15,20 @@ internal sealed class NodeStateGuard(NodeService node)
         return new(problem);
     }
 
-    /// <summary>Delays a request to etcd's API until the node has started and loaded its snapshot, or until the request times out.</summary>
+    /// <summary>
+    /// Delays a request to etcd's API until the node has started and loaded its snapshot, or until the request times
+    /// out.
+    /// </summary>
     private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, CancellationToken cancellationToken)
     {
         await node.WaitUntilAsync(() => !MustWait(policy, Check(policy)), cancellationToken);
         return Check(policy);
     }
 
-    private bool MustWait(EndpointPolicy policy, Problem? problem) => policy is { IsEtcd: true, NodeState: RequiredNodeState.Serving }
-        && (problem?.Type == ProblemType.Forming || problem?.Type == ProblemType.NotCaughtUp) && !node.IsSuspended;
+    private bool MustWait(EndpointPolicy policy, Problem? problem) =>
+        policy is { IsEtcd: true, NodeState: RequiredNodeState.Serving }
+        && (problem?.Type == ProblemType.Forming || problem?.Type == ProblemType.NotCaughtUp)
+        && !node.IsSuspended;
 
     private Problem? Check(EndpointPolicy policy)
     {

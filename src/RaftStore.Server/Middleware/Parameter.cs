@@ -3,8 +3,10 @@ using RaftStore.Kv;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>A row of <see cref="Parameters"/>. The row checks a value, words the error, and describes the parameter to OpenAPI. A row holds no values: it
-/// reads them from the raw query, so a request needs no object for its parameters.</summary>
+/// <summary>
+/// A row of <see cref="Parameters"/>. The row checks a value, words the error, and describes the parameter to OpenAPI.
+/// A row holds no values: it reads them from the raw query, so a request needs no object for its parameters.
+/// </summary>
 internal abstract class Parameter(string name, JsonSchemaType type, string description)
 {
     /// <summary>The name in the query, or of the header.</summary>
@@ -25,14 +27,19 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
     /// <summary>True if a second value is refused, with the same error as a malformed one.</summary>
     public bool IsSingle { get; init; }
 
-    /// <summary>Checks a query. Unknown parameters are refused: if they were ignored, the server would do something that the client did not ask for.</summary>
-    /// <param name="known">At most 64 rows. <c>redirect</c> is always known, because <see cref="LeaderRedirectMiddleware"/> has checked it.</param>
+    /// <summary>
+    /// Checks a query. Unknown parameters are refused: if they were ignored, the server would do something that the
+    /// client did not ask for.
+    /// </summary>
+    /// <param name="known">
+    /// At most 64 rows. <c>redirect</c> is always known, because <see cref="LeaderRedirectMiddleware"/> has checked it.
+    /// </param>
     /// <param name="refusesRepeats">True to refuse every repeated parameter. Otherwise the last value counts.</param>
     /// <returns>The error, or null.</returns>
     public static Problem? CheckQuery(RequestTarget target, ReadOnlySpan<Parameter> known, bool refusesRepeats = false)
     {
         ulong seen = 0;
-        for (QueryReader given = new(target.Query); given.Next();)
+        for (QueryReader given = new(target.Query); given.Next(); )
         {
             int index = IndexOf(known, given.Name);
             if (index < 0)
@@ -47,7 +54,10 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
 
             bool isRepeated = (seen & (1UL << index)) != 0;
             seen |= 1UL << index;
-            Problem? problem = isRepeated && refusesRepeats ? Invalid($"'{given.Name}' appears twice.") : known[index].Check(target, given, isRepeated);
+            Problem? problem =
+                isRepeated && refusesRepeats
+                    ? Invalid($"'{given.Name}' appears twice.")
+                    : known[index].Check(target, given, isRepeated);
             if (problem is not null)
             {
                 return problem;
@@ -77,8 +87,13 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
     {
         string shown = name.Length <= 64 ? name.ToString() : string.Concat(name[..64], "…");
         return shown == Parameters.Force.Name
-            ? new Problem(ProblemType.NotSupported, $"This version does not support the parameter '{shown}' yet. Nothing was done.")
-            : Invalid($"'{shown}' is not a parameter of this request.{(ConsulRequests.HasParameter(name) ? " " + ConsulRequests.Explanation : "")}");
+            ? new Problem(
+                ProblemType.NotSupported,
+                $"This version does not support the parameter '{shown}' yet. Nothing was done."
+            )
+            : Invalid(
+                $"'{shown}' is not a parameter of this request.{(ConsulRequests.HasParameter(name) ? " " + ConsulRequests.Explanation : "")}"
+            );
     }
 
     /// <summary>An <c>invalid-parameter</c> error.</summary>
@@ -95,7 +110,7 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
     {
         bool isFound = false;
         last = default;
-        for (QueryReader given = new(target.Query); given.Next();)
+        for (QueryReader given = new(target.Query); given.Next(); )
         {
             if (IsNamed(given.Name))
             {
@@ -119,8 +134,13 @@ internal delegate T? ParameterParser<T>(QueryReader given);
 /// <summary>A flag, a number, a duration or a text.</summary>
 /// <typeparam name="T">A nullable type.</typeparam>
 /// <param name="complaint">Follows the parameter's name in the error for a malformed value.</param>
-internal sealed class Parameter<T>(string name, JsonSchemaType type, string description, string complaint, ParameterParser<T> parse)
-    : Parameter(name, type, description)
+internal sealed class Parameter<T>(
+    string name,
+    JsonSchemaType type,
+    string description,
+    string complaint,
+    ParameterParser<T> parse
+) : Parameter(name, type, description)
 {
     /// <summary>The error for a malformed value.</summary>
     public Problem Malformed => Invalid($"'{Name}' {complaint}");
@@ -133,8 +153,11 @@ internal sealed class Parameter<T>(string name, JsonSchemaType type, string desc
         (isRepeated && IsSingle) || EqualityComparer<T?>.Default.Equals(parse(given), default) ? Malformed : null;
 }
 
-/// <summary>A key or a bound of a range: percent-encoded under its name, or in base64url under its name with <c>64</c> appended.</summary>
-internal sealed class BytesParameter(string name, string description) : Parameter(name, JsonSchemaType.String, description)
+/// <summary>
+/// A key or a bound of a range: percent-encoded under its name, or in base64url under its name with <c>64</c> appended.
+/// </summary>
+internal sealed class BytesParameter(string name, string description)
+    : Parameter(name, JsonSchemaType.String, description)
 {
     /// <summary>The name of the base64url form.</summary>
     public string Base64Name { get; } = name + "64";
@@ -147,17 +170,22 @@ internal sealed class BytesParameter(string name, string description) : Paramete
 
     /// <summary>Says what is wrong with decoded bytes, as the rest of a sentence about them.</summary>
     /// <returns>Null if they are valid.</returns>
-    public string? Complaint(KeyDecodeResult decoding, int length) => decoding switch
-    {
-        KeyDecodeResult.Done => length == 0 ? IfEmpty : null,
-        KeyDecodeResult.BadPercent => "has a % without two hexadecimal digits after it. Write a percent sign as %25.",
-        KeyDecodeResult.BadBase64 => "is not base64url: use letters, digits, - and _ (not + and /), with or without = at the end.",
-        _ => $"is longer than {HardLimits.MaxKeyBytes} bytes.",
-    };
+    public string? Complaint(KeyDecodeResult decoding, int length) =>
+        decoding switch
+        {
+            KeyDecodeResult.Done => length == 0 ? IfEmpty : null,
+            KeyDecodeResult.BadPercent =>
+                "has a % without two hexadecimal digits after it. Write a percent sign as %25.",
+            KeyDecodeResult.BadBase64 =>
+                "is not base64url: use letters, digits, - and _ (not + and /), with or without = at the end.",
+            _ => $"is longer than {HardLimits.MaxKeyBytes} bytes.",
+        };
 
     /// <summary>Decodes one occurrence of this parameter. The result is never longer than the encoded value.</summary>
-    public KeyDecodeResult Decode(QueryReader given, Span<byte> buffer, out int length) => given.Name.SequenceEqual(Base64Name)
-        ? KeyCodec.DecodeBase64(given.Value, buffer, out length) : KeyCodec.DecodePercent(given.Value, plusIsSpace: true, buffer, out length);
+    public KeyDecodeResult Decode(QueryReader given, Span<byte> buffer, out int length) =>
+        given.Name.SequenceEqual(Base64Name)
+            ? KeyCodec.DecodeBase64(given.Value, buffer, out length)
+            : KeyCodec.DecodePercent(given.Value, plusIsSpace: true, buffer, out length);
 
     /// <summary>The value in a checked query; null if it is not given.</summary>
     public byte[]? Of(RequestTarget target)
@@ -180,18 +208,27 @@ internal sealed class BytesParameter(string name, string description) : Paramete
     {
         if (IsKey && target.HasKey)
         {
-            return new Problem(ProblemType.InvalidKey, $"The key is both in the path and in '{given.Name}'. Give it once.");
+            return new Problem(
+                ProblemType.InvalidKey,
+                $"The key is both in the path and in '{given.Name}'. Give it once."
+            );
         }
 
         byte[] rented = ArrayPool<byte>.Shared.Rent(given.Value.Length);
-        string? complaint = Complaint(Decode(given, rented.AsSpan(0, Math.Min(given.Value.Length, HardLimits.MaxKeyBytes)), out int length), length);
+        string? complaint = Complaint(
+            Decode(given, rented.AsSpan(0, Math.Min(given.Value.Length, HardLimits.MaxKeyBytes)), out int length),
+            length
+        );
         ArrayPool<byte>.Shared.Return(rented);
-        return complaint is null ? null : new Problem(IsKey ? ProblemType.InvalidKey : ProblemType.InvalidParameter, $"'{given.Name}' {complaint}");
+        return complaint is null
+            ? null
+            : new Problem(IsKey ? ProblemType.InvalidKey : ProblemType.InvalidParameter, $"'{given.Name}' {complaint}");
     }
 }
 
 /// <summary>A request header. The row only describes the header, and no name in a query matches it.</summary>
-internal sealed class HeaderParameter(string name, JsonSchemaType type, string description) : Parameter(name, type, description)
+internal sealed class HeaderParameter(string name, JsonSchemaType type, string description)
+    : Parameter(name, type, description)
 {
     /// <inheritdoc/>
     public override bool IsNamed(ReadOnlySpan<char> text) => false;

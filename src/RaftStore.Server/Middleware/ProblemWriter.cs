@@ -4,11 +4,16 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Writes error responses as <c>application/problem+json</c> (RFC 9457). If a write fails, the error's <c>outcome</c> field says whether the write was
-/// applied.</summary>
+/// <summary>
+/// Writes error responses as <c>application/problem+json</c> (RFC 9457). If a write fails, the error's <c>outcome</c>
+/// field says whether the write was applied.
+/// </summary>
 internal static class ProblemWriter
 {
-    private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new(["Bearer realm=\"raftstore\"", "Basic realm=\"raftstore\""]);
+    private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new([
+        "Bearer realm=\"raftstore\"",
+        "Basic realm=\"raftstore\"",
+    ]);
 
     /// <summary>JSON options with relaxed escaping, so that quotation marks in error messages stay readable.</summary>
     public static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
@@ -18,14 +23,19 @@ internal static class ProblemWriter
     public static void Write(HttpContext context, Problem problem, string? leader)
     {
         HttpResponse response = context.Response;
-        if (WriteGuardMiddleware.IsIdempotent(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
+        if (
+            WriteGuardMiddleware.IsIdempotent(context.Request)
+            && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode)
+        )
         {
             // The outcome is unknown: this request wrote nothing, but it may be a retry of a request that was applied.
             problem = problem with { IsOutcomeUnknown = true };
         }
 
         bool isPlain = problem.Detail == ConsulRequests.Explanation && ConsulRequests.NeedsPlainText(context.Request);
-        byte[] body = isPlain ? Encoding.UTF8.GetBytes(problem.Detail) : Format(problem, leader, IsWrite(context.Request.Method));
+        byte[] body = isPlain
+            ? Encoding.UTF8.GetBytes(problem.Detail)
+            : Format(problem, leader, IsWrite(context.Request.Method));
         response.StatusCode = problem.Type.Status;
         response.ContentType = isPlain ? "text/plain" : "application/problem+json";
         response.ContentLength = body.Length;
@@ -41,14 +51,17 @@ internal static class ProblemWriter
 
         if (problem.Type == ProblemType.NoLeader || problem.Type == ProblemType.Diverged)
         {
-            // Close the connection after its running requests, so that a TCP load balancer can send the client to another node.
+            // Close the connection after its running requests, so that a TCP load balancer can send the client to
+            // another node.
             context.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
         }
 
         if (problem.Type == ProblemType.Unauthenticated)
         {
-            // The Basic challenge makes a browser show its own login dialog, even if the page's script has a login form.
-            response.Headers.WWWAuthenticate = context.Request.Headers.XRequestedWith.Count > 0 ? Challenges[0] : Challenges;
+            // The Basic challenge makes a browser show its own login dialog, even if the page's script has a login
+            // form.
+            response.Headers.WWWAuthenticate =
+                context.Request.Headers.XRequestedWith.Count > 0 ? Challenges[0] : Challenges;
         }
 
         if (problem.CurrentRevision >= 0)
@@ -58,7 +71,9 @@ internal static class ProblemWriter
 
         if (problem.DeletedRevision > 0)
         {
-            response.Headers["RaftStore-Deleted-Revision"] = problem.DeletedRevision.ToString(CultureInfo.InvariantCulture);
+            response.Headers["RaftStore-Deleted-Revision"] = problem.DeletedRevision.ToString(
+                CultureInfo.InvariantCulture
+            );
         }
 
         response.BodyWriter.Write(body);
@@ -77,12 +92,22 @@ internal static class ProblemWriter
         }
 
         ProblemResponse body = new(
-            ProblemType.UrnPrefix + problem.Type.Name, problem.Type.Title, problem.Type.Status, problem.Detail, leader, outcome, problem.Owner);
+            ProblemType.UrnPrefix + problem.Type.Name,
+            problem.Type.Title,
+            problem.Type.Status,
+            problem.Detail,
+            leader,
+            outcome,
+            problem.Owner
+        );
         JsonSerializer.Serialize(json, body, ApiJson.Default.ProblemResponse);
         return buffer.WrittenSpan.ToArray();
     }
 
     /// <summary>True for every HTTP method except GET, HEAD, OPTIONS and TRACE.</summary>
-    public static bool IsWrite(string method) => !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method) && !HttpMethods.IsOptions(method)
+    public static bool IsWrite(string method) =>
+        !HttpMethods.IsGet(method)
+        && !HttpMethods.IsHead(method)
+        && !HttpMethods.IsOptions(method)
         && !HttpMethods.IsTrace(method);
 }

@@ -1,6 +1,8 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Reads the parameters of a raw query in order, without copying: <c>name=value&amp;name&amp;name=</c>.</summary>
+/// <summary>
+/// Reads the parameters of a raw query in order, without copying: <c>name=value&amp;name&amp;name=</c>.
+/// </summary>
 internal ref struct QueryReader(ReadOnlySpan<char> query)
 {
     private ReadOnlySpan<char> _rest = query;
@@ -11,7 +13,9 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
     /// <summary>The current parameter's value, not decoded; empty if it has none.</summary>
     public ReadOnlySpan<char> Value { get; private set; }
 
-    /// <summary>True if the current parameter has an equals sign (<c>name=</c>); false if it is only a <c>name</c>.</summary>
+    /// <summary>
+    /// True if the current parameter has an equals sign (<c>name=</c>); false if it is only a <c>name</c>.
+    /// </summary>
     public bool HasValue { get; private set; }
 
     /// <summary>Moves to the next parameter. Skips empty parameters (<c>&amp;&amp;</c>).</summary>

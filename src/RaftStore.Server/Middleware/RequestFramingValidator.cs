@@ -4,12 +4,17 @@ using Microsoft.Extensions.Primitives;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Rejects requests with an ambiguous body length, to prevent request smuggling (RFC 9112 §11.2). If a proxy read the length differently, an attacker
-/// could inject a request that appears to come from another client.</summary>
+/// <summary>
+/// Rejects requests with an ambiguous body length, to prevent request smuggling (RFC 9112 §11.2). If a proxy read the
+/// length differently, an attacker could inject a request that appears to come from another client.
+/// </summary>
 internal static class RequestFramingValidator
 {
     /// <summary>Checks the headers that give the body's length.</summary>
-    /// <returns>Null if the length is unambiguous; otherwise the error to respond with. The connection is closed after the error.</returns>
+    /// <returns>
+    /// Null if the length is unambiguous; otherwise the error to respond with. The connection is closed after the
+    /// error.
+    /// </returns>
     public static Problem? Check(HttpContext context)
     {
         IHeaderDictionary headers = context.Request.Headers;
@@ -45,17 +50,25 @@ internal static class RequestFramingValidator
     /// <summary>Reads more of a request's body.</summary>
     /// <exception cref="BadHttpRequestException">The body is malformed, incomplete or too slow.</exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public static async ValueTask<ReadResult> ReadBodyAsync(this PipeReader body, CancellationToken cancellationToken = default)
+    public static async ValueTask<ReadResult> ReadBodyAsync(
+        this PipeReader body,
+        CancellationToken cancellationToken = default
+    )
     {
         try
         {
             return await body.ReadAsync(cancellationToken);
         }
-        catch (Exception exception) when (exception is InvalidOperationException
-            || (exception is IOException and not (BadHttpRequestException or ConnectionResetException)))
+        catch (Exception exception)
+            when (exception is InvalidOperationException
+                || (exception is IOException and not (BadHttpRequestException or ConnectionResetException))
+            )
         {
             // Kestrel throws these exceptions for a chunk size above 31 bits, or for a trailer that is not text.
-            throw new BadHttpRequestException("The body is malformed: a chunk is too large, or a trailer is not text.", exception);
+            throw new BadHttpRequestException(
+                "The body is malformed: a chunk is too large, or a trailer is not text.",
+                exception
+            );
         }
     }
 }

@@ -8,14 +8,23 @@ using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Wraps each request. Charges its stream, makes the checks that all endpoints share, writes any error response, and records the request in the
-/// metrics, the trace and the audit log. Thread-safe.</summary>
+/// <summary>
+/// Wraps each request. Charges its stream, makes the checks that all endpoints share, writes any error response, and
+/// records the request in the metrics, the trace and the audit log. Thread-safe.
+/// </summary>
 internal sealed class RequestScope(
-    RequestValidator validator, NodeStateGuard nodeState, AccessControl access, CommonHeaders common, RequestTelemetry telemetry,
-    InternalErrorReporter internalErrors)
+    RequestValidator validator,
+    NodeStateGuard nodeState,
+    AccessControl access,
+    CommonHeaders common,
+    RequestTelemetry telemetry,
+    InternalErrorReporter internalErrors
+)
 {
     /// <summary>Serves a request.</summary>
-    /// <param name="handler">Runs if the request passes the checks. It writes the response, or sets <see cref="ApiRequest.Problem"/>.</param>
+    /// <param name="handler">
+    /// Runs if the request passes the checks. It writes the response, or sets <see cref="ApiRequest.Problem"/>.
+    /// </param>
     public async Task RunAsync(HttpContext context, ApiRequest request, RequestDelegate handler)
     {
         long started = Stopwatch.GetTimestamp();
@@ -32,8 +41,11 @@ internal sealed class RequestScope(
             {
                 if (!request.Policy.RunsInline)
                 {
-                    // A request starts on an I/O thread that serves many sockets. Move the request to the thread pool, or to the simulator's scheduler.
-                    await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
+                    // A request starts on an I/O thread that serves many sockets. Move the request to the thread pool,
+                    // or to the simulator's scheduler.
+                    await Task.CompletedTask.ConfigureAwait(
+                        ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext
+                    );
                 }
 
                 request.Problem = validator.Check(context, request);
@@ -50,7 +62,8 @@ internal sealed class RequestScope(
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             }
         }
-        catch (Exception exception) when (exception is ConnectionResetException or OperationCanceledException or SocketException)
+        catch (Exception exception)
+            when (exception is ConnectionResetException or OperationCanceledException or SocketException)
         {
             // The client has disconnected.
             request.Audit?.End(AuditEntry.Cancelled, IsCutOff(context));
@@ -75,25 +88,45 @@ internal sealed class RequestScope(
         }
     }
 
-    private static string OutcomeOf(HttpContext context, ApiRequest request) => request.Problem?.Type.Name ?? request.Policy.ErrorFormat?.OutcomeOf(context)
-        ?? (context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status ? status.ToString(CultureInfo.InvariantCulture) : "ok");
+    private static string OutcomeOf(HttpContext context, ApiRequest request) =>
+        request.Problem?.Type.Name
+        ?? request.Policy.ErrorFormat?.OutcomeOf(context)
+        ?? (
+            context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status
+                ? status.ToString(CultureInfo.InvariantCulture)
+                : "ok"
+        );
 
-    private static bool IsCutOff(HttpContext context) => context.Features.Get<ClientPipeWriter>() is { IsEvicted: true };
+    private static bool IsCutOff(HttpContext context) =>
+        context.Features.Get<ClientPipeWriter>() is { IsEvicted: true };
 
-    /// <summary>Kestrel does not send bytes that a handler wrote after its last flush. And over HTTP/2, only a flush waits for the client, so that the request
-    /// keeps what it has reserved until its response is read.</summary>
-    private static bool MustFlush(HttpContext context) => context.Response.HasStarted
-        || (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Response.BodyWriter.UnflushedBytes > MemoryBudget.FreeBytes);
+    /// <summary>
+    /// Kestrel does not send bytes that a handler wrote after its last flush. And over HTTP/2, only a flush waits for
+    /// the client, so that the request keeps what it has reserved until its response is read.
+    /// </summary>
+    private static bool MustFlush(HttpContext context) =>
+        context.Response.HasStarted
+        || (
+            HttpProtocol.IsHttp2(context.Request.Protocol)
+            && context.Response.BodyWriter.UnflushedBytes > MemoryBudget.FreeBytes
+        );
 
-    private Problem ToProblem(Exception exception) => exception switch
-    {
-        AccessDeniedException denied => Authorizer.Refuse(denied.IsAuthenticated),
-        RevisionCompactedException compacted => OutcomeMapper.Of(compacted),
-        BadHttpRequestException { StatusCode: StatusCodes.Status408RequestTimeout } => new Problem(ProblemType.RequestTimeout, exception.Message),
-        BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge } => new Problem(ProblemType.ValueTooLarge, exception.Message),
-        BadHttpRequestException => new Problem(ProblemType.InvalidRequest, exception.Message),
-        _ => internalErrors.Report(exception),
-    };
+    private Problem ToProblem(Exception exception) =>
+        exception switch
+        {
+            AccessDeniedException denied => Authorizer.Refuse(denied.IsAuthenticated),
+            RevisionCompactedException compacted => OutcomeMapper.Of(compacted),
+            BadHttpRequestException { StatusCode: StatusCodes.Status408RequestTimeout } => new Problem(
+                ProblemType.RequestTimeout,
+                exception.Message
+            ),
+            BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge } => new Problem(
+                ProblemType.ValueTooLarge,
+                exception.Message
+            ),
+            BadHttpRequestException => new Problem(ProblemType.InvalidRequest, exception.Message),
+            _ => internalErrors.Report(exception),
+        };
 
     /// <summary>Writes the error, or aborts a response that has already begun.</summary>
     private void WriteError(HttpContext context, ApiRequest request, Problem problem)

@@ -1,7 +1,9 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The raw request target, split at <c>?</c>. The decoded path is not used, because Kestrel removes dot segments and can decode two different keys to
-/// the same text.</summary>
+/// <summary>
+/// The raw request target, split at <c>?</c>. The decoded path is not used, because Kestrel removes dot segments and
+/// can decode two different keys to the same text.
+/// </summary>
 internal readonly struct RequestTarget(string raw, int pathStart, int queryMark)
 {
     private const string KeyPrefix = "/v1/kv/";
@@ -21,8 +23,10 @@ internal readonly struct RequestTarget(string raw, int pathStart, int queryMark)
     /// <summary>Path and query, for a redirect.</summary>
     public string PathAndQuery => raw[pathStart..];
 
-    /// <summary>Splits a raw target. If the target is an absolute URL (<c>http://host/path</c>), the scheme and the host are skipped. The server has already
-    /// checked an absolute URL against the <c>Host</c> header.</summary>
+    /// <summary>
+    /// Splits a raw target. If the target is an absolute URL (<c>http://host/path</c>), the scheme and the host are
+    /// skipped. The server has already checked an absolute URL against the <c>Host</c> header.
+    /// </summary>
     public static RequestTarget Parse(string rawTarget)
     {
         int pathStart = 0;
@@ -37,8 +41,10 @@ internal readonly struct RequestTarget(string raw, int pathStart, int queryMark)
         return new RequestTarget(rawTarget, pathStart, mark < 0 ? rawTarget.Length : pathStart + mark);
     }
 
-    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove dot segments, so a
-    /// path that contains one could end up addressing a different key.</summary>
+    /// <summary>
+    /// True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and
+    /// proxies remove dot segments, so a path that contains one could end up addressing a different key.
+    /// </summary>
     public static bool HasDotSegment(ReadOnlySpan<char> path)
     {
         if (!path.ContainsAny('.', '%'))
@@ -53,7 +59,12 @@ internal readonly struct RequestTarget(string raw, int pathStart, int queryMark)
             char symbol = path[i];
             if (symbol == '%' && i + 2 < path.Length && path[i + 1] == '2')
             {
-                char decoded = path[i + 2] switch { 'e' or 'E' => '.', 'f' or 'F' => '/', _ => '%' };
+                char decoded = path[i + 2] switch
+                {
+                    'e' or 'E' => '.',
+                    'f' or 'F' => '/',
+                    _ => '%',
+                };
                 i += decoded == '%' ? 0 : 2;
                 symbol = decoded;
             }

@@ -5,7 +5,10 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Records the metrics and the trace span of each request. Allocates nothing unless there is an <see cref="ActivityListener"/>.</summary>
+/// <summary>
+/// Records the metrics and the trace span of each request. Allocates nothing unless there is an
+/// <see cref="ActivityListener"/>.
+/// </summary>
 internal sealed class RequestTelemetry
 {
     /// <summary>The name of the server's <see cref="Meter"/> and <see cref="ActivitySource"/>.</summary>
@@ -14,7 +17,25 @@ internal sealed class RequestTelemetry
     /// <summary>Histogram buckets from 100 µs to 10 s, in seconds.</summary>
     public static readonly InstrumentAdvice<double> LatencyBuckets = new()
     {
-        HistogramBucketBoundaries = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
+        HistogramBucketBoundaries =
+        [
+            0.0001,
+            0.00025,
+            0.0005,
+            0.001,
+            0.0025,
+            0.005,
+            0.01,
+            0.025,
+            0.05,
+            0.1,
+            0.25,
+            0.5,
+            1,
+            2.5,
+            5,
+            10,
+        ],
     };
 
     /// <summary>The source of all spans, both for requests and for the node's own work.</summary>
@@ -35,29 +56,51 @@ internal sealed class RequestTelemetry
     {
         _nodeName = settings.Name;
         meter.CreateObservableGauge<double>(
-            "raftstore_http_requests_in_flight", () => Interlocked.Read(ref _inFlight), description: "Requests in progress, gRPC calls included.");
-        _httpRequests = meter.CreateCounter<long>("raftstore_http_requests_total", description:
-            "Completed HTTP requests, by `route`, `method` (GET, HEAD, PUT, POST, PATCH, DELETE or other) and `status`.");
-        _httpDuration = meter.CreateHistogram("raftstore_http_request_duration_seconds", "s",
-            "Time from an HTTP request's headers to the end of its response, by `route` and `method`.", advice: LatencyBuckets);
-        _grpcRequests = meter.CreateCounter<long>("raftstore_grpc_requests_total", description:
-            "Completed gRPC calls, by `method` (such as etcdserverpb.KV/Put) and status `code` (such as OK).");
-        _grpcDuration = meter.CreateHistogram("raftstore_grpc_request_duration_seconds", "s",
-            "Time from a gRPC call's headers to its end, by `method`.", advice: LatencyBuckets);
+            "raftstore_http_requests_in_flight",
+            () => Interlocked.Read(ref _inFlight),
+            description: "Requests in progress, gRPC calls included."
+        );
+        _httpRequests = meter.CreateCounter<long>(
+            "raftstore_http_requests_total",
+            description: "Completed HTTP requests, by `route`, `method` (GET, HEAD, PUT, POST, PATCH, DELETE or other) and `status`."
+        );
+        _httpDuration = meter.CreateHistogram(
+            "raftstore_http_request_duration_seconds",
+            "s",
+            "Time from an HTTP request's headers to the end of its response, by `route` and `method`.",
+            advice: LatencyBuckets
+        );
+        _grpcRequests = meter.CreateCounter<long>(
+            "raftstore_grpc_requests_total",
+            description: "Completed gRPC calls, by `method` (such as etcdserverpb.KV/Put) and status `code` (such as OK)."
+        );
+        _grpcDuration = meter.CreateHistogram(
+            "raftstore_grpc_request_duration_seconds",
+            "s",
+            "Time from a gRPC call's headers to its end, by `method`.",
+            advice: LatencyBuckets
+        );
     }
 
     /// <summary>The headers or trailers that hold a response's gRPC status; null if it has none.</summary>
     public static IHeaderDictionary? GrpcStatusOf(HttpContext context, out StatusCode code)
     {
         IHeaderDictionary headers = context.Response.Headers;
-        IHeaderDictionary? fields = headers.GrpcStatus.Count > 0 ? headers : context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers;
+        IHeaderDictionary? fields =
+            headers.GrpcStatus.Count > 0 ? headers : context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers;
         bool hasStatus = int.TryParse(fields?.GrpcStatus.ToString(), CultureInfo.InvariantCulture, out int number);
-        code = hasStatus ? (StatusCode)number : context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown;
+        code =
+            hasStatus ? (StatusCode)number
+            : context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled
+            : StatusCode.Unknown;
         return hasStatus ? fields : null;
     }
 
     /// <summary>Records that a request has begun. Call <see cref="End"/> when the request ends.</summary>
-    /// <returns>The request's span. Null if the endpoint is unmetered, or tracing has no listener. A span names the route pattern, never a key.</returns>
+    /// <returns>
+    /// The request's span. Null if the endpoint is unmetered, or tracing has no listener. A span names the route
+    /// pattern, never a key.
+    /// </returns>
     public Activity? Begin(HttpContext context, ApiRequest request)
     {
         Interlocked.Increment(ref _inFlight);
@@ -68,10 +111,16 @@ internal sealed class RequestTelemetry
 
         // If ASP.NET Core traces the request too, its span is the parent.
         IHeaderDictionary headers = context.Request.Headers;
-        ActivityContext parent = Activity.Current is null && ActivityContext.TryParse(headers.TraceParent, headers.TraceState, true, out ActivityContext remote)
-            ? remote : default;
+        ActivityContext parent =
+            Activity.Current is null
+            && ActivityContext.TryParse(headers.TraceParent, headers.TraceState, true, out ActivityContext remote)
+                ? remote
+                : default;
         string? route = (context.GetEndpoint() as RouteEndpoint)?.RoutePattern.RawText;
-        string name = request.Policy.IsGrpc ? request.Policy.MetricName : route is null ? "HTTP" : $"{MethodOf(context)} {route}";
+        string name =
+            request.Policy.IsGrpc ? request.Policy.MetricName
+            : route is null ? "HTTP"
+            : $"{MethodOf(context)} {route}";
         Activity? span = Source.StartActivity(name, ActivityKind.Server, parent)?.SetTag("raftstore.node", _nodeName);
         return request.Policy.IsGrpc
             ? span?.SetTag("rpc.system", "grpc")
@@ -88,8 +137,13 @@ internal sealed class RequestTelemetry
             KeyValuePair<string, object?> rpc = new("method", request.Policy.MetricName);
             _grpcRequests.Add(1, rpc, new("code", Enum.GetName(code)));
             _grpcDuration.Record(elapsed.TotalSeconds, rpc);
-            activity?.SetTag("rpc.grpc.status_code", (int)code).SetStatus(
-                code is StatusCode.Unknown or StatusCode.Internal or StatusCode.Unavailable or StatusCode.DataLoss ? ActivityStatusCode.Error : default);
+            activity
+                ?.SetTag("rpc.grpc.status_code", (int)code)
+                .SetStatus(
+                    code is StatusCode.Unknown or StatusCode.Internal or StatusCode.Unavailable or StatusCode.DataLoss
+                        ? ActivityStatusCode.Error
+                        : default
+                );
             return;
         }
 
@@ -98,12 +152,17 @@ internal sealed class RequestTelemetry
         KeyValuePair<string, object?> method = new("method", MethodOf(context));
         _httpRequests.Add(1, route, method, new("status", BoxedStatus[status] ??= status));
         _httpDuration.Record(elapsed.TotalSeconds, route, method);
-        activity?.SetTag("http.response.status_code", status)
+        activity
+            ?.SetTag("http.response.status_code", status)
             .SetStatus(status >= StatusCodes.Status500InternalServerError ? ActivityStatusCode.Error : default);
     }
 
-    /// <summary>Returns the HTTP method's name for telemetry. Clients can send arbitrary methods, so all unusual methods are reported as
-    /// <c>other</c>.</summary>
+    /// <summary>
+    /// Returns the HTTP method's name for telemetry. Clients can send arbitrary methods, so all unusual methods are
+    /// reported as <c>other</c>.
+    /// </summary>
     private static string MethodOf(HttpContext context) =>
-        context.Request.Method is "GET" or "HEAD" or "PUT" or "POST" or "PATCH" or "DELETE" ? context.Request.Method : "other";
+        context.Request.Method is "GET" or "HEAD" or "PUT" or "POST" or "PATCH" or "DELETE"
+            ? context.Request.Method
+            : "other";
 }

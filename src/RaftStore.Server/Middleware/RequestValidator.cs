@@ -3,7 +3,10 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method, and Consul's.</summary>
+/// <summary>
+/// Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method,
+/// and Consul's.
+/// </summary>
 internal sealed class RequestValidator(ServerSettings settings, CommonHeaders common)
 {
     private readonly HostFilter _hosts = new(settings);
@@ -22,14 +25,22 @@ internal sealed class RequestValidator(ServerSettings settings, CommonHeaders co
 
         if (!request.Policy.AllowsAnyHost && !_hosts.Allows(context))
         {
-            return new Problem(ProblemType.HostNotAllowed,
-                "This node does not know the name in the Host header. Add it to --allowed-hosts, or use TLS or an IP address.");
+            return new Problem(
+                ProblemType.HostNotAllowed,
+                "This node does not know the name in the Host header. Add it to --allowed-hosts, or use TLS or an IP address."
+            );
         }
 
-        if (context.Request.Headers.TryGetValue(CommonHeaders.ClusterHeader, out StringValues wanted) && common.ClusterText is { } own && wanted != own)
+        if (
+            context.Request.Headers.TryGetValue(CommonHeaders.ClusterHeader, out StringValues wanted)
+            && common.ClusterText is { } own
+            && wanted != own
+        )
         {
-            return new Problem(ProblemType.WrongCluster,
-                $"This node belongs to cluster {own}, but the request names another one in {CommonHeaders.ClusterHeader}.");
+            return new Problem(
+                ProblemType.WrongCluster,
+                $"This node belongs to cluster {own}, but the request names another one in {CommonHeaders.ClusterHeader}."
+            );
         }
 
         if (RequestFramingValidator.Check(context) is { } ambiguous)
@@ -43,8 +54,10 @@ internal sealed class RequestValidator(ServerSettings settings, CommonHeaders co
         }
 
         return RequestTarget.HasDotSegment(request.Target.Path)
-            ? new Problem(ProblemType.InvalidKey,
-                "The path has a segment '.' or '..', which clients and proxies remove. Send such a key in ?key64=, in base64url.")
+            ? new Problem(
+                ProblemType.InvalidKey,
+                "The path has a segment '.' or '..', which clients and proxies remove. Send such a key in ?key64=, in base64url."
+            )
             : request.WrongMethod;
     }
 }

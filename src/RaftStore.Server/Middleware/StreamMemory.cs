@@ -5,27 +5,41 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Charges an HTTP/2 stream to its connection, from the start of its request until its response has left. Does nothing for HTTP/1.1, where a request
-/// has a connection to itself, which the <see cref="ConnectionLimiter"/> has counted.</summary>
+/// <summary>
+/// Charges an HTTP/2 stream to its connection, from the start of its request until its response has left. Does nothing
+/// for HTTP/1.1, where a request has a connection to itself, which the <see cref="ConnectionLimiter"/> has counted.
+/// </summary>
 internal readonly struct StreamMemory : IDisposable
 {
-    /// <summary>The memory of an open stream without its headers. A gRPC stream with one watch was measured at 14 KiB, and the watch has its own
-    /// permit.</summary>
+    /// <summary>
+    /// The memory of an open stream without its headers. A gRPC stream with one watch was measured at 14 KiB, and the
+    /// watch has its own permit.
+    /// </summary>
     private const int StreamBytes = 12 << 10;
 
-    /// <summary>The part of <see cref="StreamBytes"/> that is free once the response has left, even if Kestrel retains the stream.</summary>
+    /// <summary>
+    /// The part of <see cref="StreamBytes"/> that is free once the response has left, even if Kestrel retains the
+    /// stream.
+    /// </summary>
     private const int HandlerBytes = 6 << 10;
 
-    /// <summary>The objects of a header field, without its text. <see cref="StreamBytes"/> includes those of <see cref="UsualFields"/>.</summary>
+    /// <summary>
+    /// The objects of a header field, without its text. <see cref="StreamBytes"/> includes those of
+    /// <see cref="UsualFields"/>.
+    /// </summary>
     private const int FieldBytes = 128;
 
     private const int UsualFields = 10;
 
-    /// <summary>HTTP/2's REFUSED_STREAM: the request was not processed, and may be sent again (RFC 9113 §8.7).</summary>
+    /// <summary>
+    /// HTTP/2's REFUSED_STREAM: the request was not processed, and may be sent again (RFC 9113 §8.7).
+    /// </summary>
     private const int RefusedStream = 7;
 
-    private static readonly Problem NoMemory = new(ProblemType.Overloaded,
-        "This client has too many open requests and unread responses for the node's memory (--max-memory). Try again.");
+    private static readonly Problem NoMemory = new(
+        ProblemType.Overloaded,
+        "This client has too many open requests and unread responses for the node's memory (--max-memory). Try again."
+    );
 
     private readonly HttpContext _context;
     private readonly ConnectionMemory? _memory;
@@ -54,7 +68,9 @@ internal readonly struct StreamMemory : IDisposable
         }
     }
 
-    /// <summary>True if the stream does not fit into its client's share. Waiting would hold as much memory as running.</summary>
+    /// <summary>
+    /// True if the stream does not fit into its client's share. Waiting would hold as much memory as running.
+    /// </summary>
     public bool MustRefuse { get; }
 
     /// <summary>The memory of a request's stream, with its headers.</summary>
@@ -71,7 +87,9 @@ internal readonly struct StreamMemory : IDisposable
         return StreamBytes + (characters * sizeof(char)) + (Math.Max(0, fields - UsualFields) * FieldBytes);
     }
 
-    /// <summary>Refuses the request without a body, which flow control could hold back. A gRPC error consists of headers.</summary>
+    /// <summary>
+    /// Refuses the request without a body, which flow control could hold back. A gRPC error consists of headers.
+    /// </summary>
     public void Refuse(ApiRequest request)
     {
         request.Problem = NoMemory;

@@ -12,13 +12,19 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
     /// <summary>The header with a lock's name and fencing token.</summary>
     public const string FenceHeader = "RaftStore-Fence";
 
-    /// <summary>The header with which a client acknowledges the write results that it has received in its session.</summary>
+    /// <summary>
+    /// The header with which a client acknowledges the write results that it has received in its session.
+    /// </summary>
     public const string AckHeader = "RaftStore-Session-Ack";
 
-    /// <summary>True if a request may have the idempotency and fencing headers. Idempotency and fencing headers are allowed on writes to the store, but not on
-    /// changes to members or accounts.</summary>
-    public static bool AppliesTo(string method, RequiredPermission permission) => ProblemWriter.IsWrite(method)
-        && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings)) != RequiredPermission.None;
+    /// <summary>
+    /// True if a request may have the idempotency and fencing headers. Idempotency and fencing headers are allowed on
+    /// writes to the store, but not on changes to members or accounts.
+    /// </summary>
+    public static bool AppliesTo(string method, RequiredPermission permission) =>
+        ProblemWriter.IsWrite(method)
+        && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings))
+            != RequiredPermission.None;
 
     /// <summary>True if a request has an idempotency key, and therefore may be a retry.</summary>
     public static bool IsIdempotent(HttpRequest request) => request.Headers.ContainsKey(KeyHeader);
@@ -44,29 +50,47 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
 
         if (!AppliesTo(http.Method, request.Permission))
         {
-            string header = hasKey ? KeyHeader : hasFence ? FenceHeader : AckHeader;
-            return new Problem(ProblemType.InvalidRequest, $"The header {header} only applies to writes of the store. Leave it out.");
+            string header =
+                hasKey ? KeyHeader
+                : hasFence ? FenceHeader
+                : AckHeader;
+            return new Problem(
+                ProblemType.InvalidRequest,
+                $"The header {header} only applies to writes of the store. Leave it out."
+            );
         }
 
         if (hasKey && !Idempotency.IsKey(key.ToString()))
         {
-            return new Problem(ProblemType.InvalidRequest,
-                $"{KeyHeader} must have 1 to {Idempotency.MaxKeyLength} visible ASCII characters and no space.");
+            return new Problem(
+                ProblemType.InvalidRequest,
+                $"{KeyHeader} must have 1 to {Idempotency.MaxKeyLength} visible ASCII characters and no space."
+            );
         }
 
         long acknowledged = 0;
-        if (hasAck && !(Digits.TryParse(ack.ToString(), out acknowledged)
-            && acknowledged < SessionKey.Parse(key.ToString())?.Sequence))
+        if (
+            hasAck
+            && !(
+                Digits.TryParse(ack.ToString(), out acknowledged)
+                && acknowledged < SessionKey.Parse(key.ToString())?.Sequence
+            )
+        )
         {
-            return new Problem(ProblemType.InvalidRequest,
-                $"{AckHeader} must be a sequence number below that of the request's {KeyHeader}, which must be SESSION.SEQUENCE, as in 42.7.");
+            return new Problem(
+                ProblemType.InvalidRequest,
+                $"{AckHeader} must be a sequence number below that of the request's {KeyHeader}, which must be SESSION.SEQUENCE, as in 42.7."
+            );
         }
 
         long token = 0;
         string? name = hasFence ? ParseFence(fence.ToString(), out token) : null;
         request.Guard = new WriteGuard(hasKey ? key.ToString() : null, acknowledged, name, token);
         return hasFence && name is null
-            ? new Problem(ProblemType.InvalidRequest, $"{FenceHeader} must be NAME=TOKEN: a lock's name, percent-encoded, and the token that you got with it.")
+            ? new Problem(
+                ProblemType.InvalidRequest,
+                $"{FenceHeader} must be NAME=TOKEN: a lock's name, percent-encoded, and the token that you got with it."
+            )
             : null;
     }
 
@@ -74,8 +98,12 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
     {
         int equals = text.LastIndexOf('=');
         token = 0;
-        return equals > 0 && Digits.TryParse(text.AsSpan(equals + 1), out token) && token > 0
+        return
+            equals > 0
+            && Digits.TryParse(text.AsSpan(equals + 1), out token)
+            && token > 0
             && LockNames.TryDecode(text.AsSpan(0, equals), out string name)
-            ? name : null;
+            ? name
+            : null;
     }
 }

@@ -4,8 +4,14 @@ using Tag = System.Collections.Generic.KeyValuePair<string, object?>;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>Collects the instruments of one <see cref="Meter"/>, and writes them in the Prometheus text format, version 0.0.4. Thread-safe.</summary>
-/// <remarks>We do not use OpenTelemetry's exporter: it is in beta, adds a label to every sample, and omits counters that were never incremented.</remarks>
+/// <summary>
+/// Collects the instruments of one <see cref="Meter"/>, and writes them in the Prometheus text format, version 0.0.4.
+/// Thread-safe.
+/// </summary>
+/// <remarks>
+/// We do not use OpenTelemetry's exporter: it is in beta, adds a label to every sample, and omits counters that were
+/// never incremented.
+/// </remarks>
 internal sealed class PrometheusExporter : IDisposable
 {
     /// <summary>The media type of the format.</summary>
@@ -16,7 +22,9 @@ internal sealed class PrometheusExporter : IDisposable
     private readonly ConcurrentQueue<MetricAlias> _aliases = new();
     private readonly Lock _scrape = new();
 
-    /// <summary>Starts listening to the meter. Instrument names become Prometheus metric names, and tags become labels.</summary>
+    /// <summary>
+    /// Starts listening to the meter. Instrument names become Prometheus metric names, and tags become labels.
+    /// </summary>
     public PrometheusExporter(Meter meter)
     {
         _listener.InstrumentPublished = (instrument, listener) =>
@@ -28,15 +36,26 @@ internal sealed class PrometheusExporter : IDisposable
                 listener.EnableMeasurementEvents(instrument, family);
             }
         };
-        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, family) => ((MetricFamily)family!).Record(value, tags));
-        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, family) => ((MetricFamily)family!).Record(value, tags));
+        _listener.SetMeasurementEventCallback<long>(
+            static (_, value, tags, family) => ((MetricFamily)family!).Record(value, tags)
+        );
+        _listener.SetMeasurementEventCallback<double>(
+            static (_, value, tags, family) => ((MetricFamily)family!).Record(value, tags)
+        );
         _listener.Start();
     }
 
-    /// <summary>Exports an instrument under a second name too. An alias is computed only during a scrape, so it adds no cost to recording
-    /// measurements.</summary>
-    /// <param name="relabel">Converts the labels of the original instrument into the labels of the alias. No two series may map to the same labels.</param>
-    /// <exception cref="InvalidOperationException">The meter has no instrument with the name given in <paramref name="original"/>.</exception>
+    /// <summary>
+    /// Exports an instrument under a second name too. An alias is computed only during a scrape, so it adds no cost to
+    /// recording measurements.
+    /// </summary>
+    /// <param name="relabel">
+    /// Converts the labels of the original instrument into the labels of the alias. No two series may map to the same
+    /// labels.
+    /// </param>
+    /// <exception cref="InvalidOperationException">
+    /// The meter has no instrument with the name given in <paramref name="original"/>.
+    /// </exception>
     public void AddAlias(string name, string original, Func<Tag[], Tag[]> relabel) =>
         _aliases.Enqueue(new MetricAlias(name, _families.Single(family => family.Name == original), relabel));
 
@@ -71,7 +90,8 @@ internal sealed class PrometheusExporter : IDisposable
             new ConcurrentDictionary<Tag[], MetricSeries>(new TagsComparer()).GetAlternateLookup<ReadOnlySpan<Tag>>();
 
         private readonly double[] _bounds = instrument is Histogram<double> histogram
-            ? [.. histogram.Advice?.HistogramBucketBoundaries ?? [], double.PositiveInfinity] : [];
+            ? [.. histogram.Advice?.HistogramBucketBoundaries ?? [], double.PositiveInfinity]
+            : [];
 
         private readonly string _type = instrument switch
         {
@@ -83,7 +103,9 @@ internal sealed class PrometheusExporter : IDisposable
 
         public string Name => instrument.Name;
 
-        /// <summary>Clears the previous scrape's values, because an observable instrument reports totals, not increments.</summary>
+        /// <summary>
+        /// Clears the previous scrape's values, because an observable instrument reports totals, not increments.
+        /// </summary>
         public void ForgetObservations()
         {
             if (instrument.IsObservable)
@@ -109,15 +131,22 @@ internal sealed class PrometheusExporter : IDisposable
 
         public void Write(StringBuilder text, MetricAlias? alias = null)
         {
-            (string name, string? help) = alias is null ? (Name, instrument.Description) : (alias.Name, $"Another name for `{Name}`.");
+            (string name, string? help) = alias is null
+                ? (Name, instrument.Description)
+                : (alias.Name, $"Another name for `{Name}`.");
             text.Append(CultureInfo.InvariantCulture, $"# HELP {name} {help}\n# TYPE {name} {_type}\n");
             if (instrument is Counter<long> or UpDownCounter<long> && _series.Dictionary.IsEmpty)
             {
                 WriteSample(text, name, [], 0);
             }
 
-            // The dictionary's own ToArray is atomic. The copy that OrderBy makes would throw if a series were added meanwhile.
-            foreach ((Tag[] own, MetricSeries series) in _series.Dictionary.ToArray().OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
+            // The dictionary's own ToArray is atomic. The copy that OrderBy makes would throw if a series were added
+            // meanwhile.
+            foreach (
+                (Tag[] own, MetricSeries series) in _series
+                    .Dictionary.ToArray()
+                    .OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal)
+            )
             {
                 Tag[] tags = alias?.Relabel(own) ?? own;
                 double sum = series.Sum;
@@ -125,7 +154,12 @@ internal sealed class PrometheusExporter : IDisposable
                 long count = 0;
                 for (int i = 0; i < buckets.Length; i++)
                 {
-                    WriteSample(text, name + "_bucket", [.. tags, new Tag("le", i == buckets.Length - 1 ? "+Inf" : _bounds[i])], count += buckets[i]);
+                    WriteSample(
+                        text,
+                        name + "_bucket",
+                        [.. tags, new Tag("le", i == buckets.Length - 1 ? "+Inf" : _bounds[i])],
+                        count += buckets[i]
+                    );
                 }
 
                 WriteSample(text, buckets.Length > 0 ? name + "_sum" : name, tags, sum);
@@ -136,16 +170,23 @@ internal sealed class PrometheusExporter : IDisposable
             }
         }
 
-        private static string Labels(Tag[] tags) => tags.Length == 0 ? "" : $"{{{string.Join(',', tags.Select(tag => $"{tag.Key}=\"{Escape(tag.Value)}\""))}}}";
+        private static string Labels(Tag[] tags) =>
+            tags.Length == 0 ? "" : $"{{{string.Join(',', tags.Select(tag => $"{tag.Key}=\"{Escape(tag.Value)}\""))}}}";
 
-        private static string Escape(object? value) => new StringBuilder(Convert.ToString(value, CultureInfo.InvariantCulture))
-            .Replace("\\", "\\\\").Replace("\"", "\\\"").Replace("\n", "\\n").ToString();
+        private static string Escape(object? value) =>
+            new StringBuilder(Convert.ToString(value, CultureInfo.InvariantCulture))
+                .Replace("\\", "\\\\")
+                .Replace("\"", "\\\"")
+                .Replace("\n", "\\n")
+                .ToString();
 
         private static void WriteSample(StringBuilder text, string name, Tag[] tags, double value) =>
             text.Append(CultureInfo.InvariantCulture, $"{name}{Labels(tags)} {value:R}\n");
     }
 
-    /// <summary>Takes no lock, so a scrape may see a measurement in the sum and not yet in its bucket, or the other way round.</summary>
+    /// <summary>
+    /// Takes no lock, so a scrape may see a measurement in the sum and not yet in its bucket, or the other way round.
+    /// </summary>
     private sealed class MetricSeries(int bucketCount)
     {
         private double _sum;

@@ -6,7 +6,9 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Accounts;
 
-/// <summary>The decision on a request to change users, roles or tokens: either the change to apply, or an error.</summary>
+/// <summary>
+/// The decision on a request to change users, roles or tokens: either the change to apply, or an error.
+/// </summary>
 /// <param name="Change">The change; null if there is nothing to change.</param>
 /// <param name="Problem">Why the change is refused; null if it is allowed.</param>
 internal readonly record struct AuthChangeResult(AuthChange? Change, Problem? Problem)
@@ -14,7 +16,8 @@ internal readonly record struct AuthChangeResult(AuthChange? Change, Problem? Pr
     public static AuthChangeResult Refuse(ProblemType type, string detail) => new(null, new Problem(type, detail));
 
     /// <summary>Adds or replaces one record.</summary>
-    public static AuthChangeResult Put(AuthView rules, AuthRecord record) => new(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [record] }, null);
+    public static AuthChangeResult Put(AuthView rules, AuthRecord record) =>
+        new(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [record] }, null);
 
     /// <summary>Removes one record.</summary>
     public static AuthChangeResult Remove(AuthView rules, AuthRecord record) =>
@@ -28,14 +31,21 @@ internal sealed record NewToken(string Token, long ExpiresMs);
 
 /// <summary>Shows and changes users, roles and tokens, for every API.</summary>
 internal sealed class AuthService(
-    ReplicaHost host, KvService store, Authorizer permissions, PasswordHashing passwords, Authenticator authenticator, ServerSettings settings)
+    ReplicaHost host,
+    KvService store,
+    Authorizer permissions,
+    PasswordHashing passwords,
+    Authenticator authenticator,
+    ServerSettings settings
+)
 {
     /// <summary>True if permissions are checked, as far as this node knows.</summary>
     public bool IsEnabled => permissions.Rules is { IsEnabled: true };
 
     /// <summary>True if there is a user, a person or a role with that name, as far as this node knows.</summary>
     public bool Knows(string name) =>
-        permissions.Rules is { } rules && (rules.FindUser(name) ?? rules.FindPerson(name) ?? (AuthRecord?)rules.FindRole(name)) is not null;
+        permissions.Rules is { } rules
+        && (rules.FindUser(name) ?? rules.FindPerson(name) ?? (AuthRecord?)rules.FindRole(name)) is not null;
 
     private long NowMs => host.LeaderTimeMs;
 
@@ -47,7 +57,10 @@ internal sealed class AuthService(
     }
 
     /// <summary>Changes users, roles and tokens.</summary>
-    /// <param name="decide">Decides what to change. The callback runs again if a concurrent request changes the users, roles or tokens first.</param>
+    /// <param name="decide">
+    /// Decides what to change. The callback runs again if a concurrent request changes the users, roles or tokens
+    /// first.
+    /// </param>
     /// <returns>The error, or null on success.</returns>
     public async ValueTask<Problem?> ChangeAsync(ServiceCallContext call, Func<AuthView, AuthChangeResult> decide)
     {
@@ -74,7 +87,8 @@ internal sealed class AuthService(
             ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {
-                // Perform a linearizable read before responding, to ensure that this node has applied the change even if another node proposed it.
+                // Perform a linearizable read before responding, to ensure that this node has applied the change even
+                // if another node proposed it.
                 return outcome.Problem ?? (await ReadAsync(call with { Permission = RequiredPermission.None })).Problem;
             }
         }
@@ -82,20 +96,35 @@ internal sealed class AuthService(
 
     /// <summary>Turns authentication on or off.</summary>
     public ValueTask<Problem?> SwitchAsync(ServiceCallContext call, bool isOn) =>
-        ChangeAsync(call, rules => new AuthChangeResult(rules.IsEnabled == isOn ? null : new AuthChange(rules.Revision, isOn), null));
+        ChangeAsync(call, rules => new AuthChangeResult(
+            rules.IsEnabled == isOn ? null : new AuthChange(rules.Revision, isOn),
+            null
+        ));
 
     /// <summary>Creates a user, or changes an existing one.</summary>
     /// <param name="password">The new password; null to keep the present one.</param>
     /// <param name="roles">The names of the user's roles; null to keep the current roles.</param>
     /// <param name="condition">Whether the user must already exist, or must not exist.</param>
-    public ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
-        => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
+    public ValueTask<Problem?> PutUserAsync(
+        ServiceCallContext call,
+        string name,
+        string? password,
+        IReadOnlyList<string>? roles,
+        KvConditionKind condition
+    ) => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
 
     /// <summary>Creates or changes a user, with a password hash that the caller provides.</summary>
-    /// <param name="makeHash">A callback that computes the password hash, given the existing user (null for a new user). The callback returns the new hash,
-    /// null to keep the current hash, or an error.</param>
-    public async ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
-        Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
+    /// <param name="makeHash">
+    /// A callback that computes the password hash, given the existing user (null for a new user). The callback returns
+    /// the new hash, null to keep the current hash, or an error.
+    /// </param>
+    public async ValueTask<Problem?> PutUserAsync(
+        ServiceCallContext call,
+        string name,
+        IReadOnlyList<string>? roles,
+        KvConditionKind condition,
+        Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash
+    )
     {
         call.Audit?.NoteAbout(string.Join(", role ", [name, .. roles ?? []]));
 
@@ -108,17 +137,31 @@ internal sealed class AuthService(
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // Users may change their own password without the permission 'auth', so the change takes the cluster's account, but keeps the caller's expiry. It is
-        // applied only if the rules are still those by which AuthorizeUserChange has checked the real caller.
+        // Users may change their own password without the permission 'auth', so the change takes the cluster's account,
+        // but keeps the caller's expiry. It is applied only if the rules are still those by which AuthorizeUserChange
+        // has checked the real caller.
         Caller elevated = call.Caller with { Account = AuthAccount.ClusterNumber };
-        return unusable ?? await ChangeAsync(call with { Caller = elevated }, rules => (condition, rules.FindUser(name)) switch
-        {
-            _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthChangeResult(null, denied),
-            (KvConditionKind.NotExists, not null) => AuthChangeResult.Refuse(ProblemType.ConditionFailed, $"There is a user '{name}' already."),
-            (KvConditionKind.Exists, null) => AuthChangeResult.Refuse(ProblemType.UserNotFound, $"There is no user '{name}'."),
-            (KvConditionKind.ModRevisionIs, _) => AuthChangeResult.Refuse(ProblemType.InvalidCondition, "Users have no revisions: use '*'."),
-            _ => ChangeUser(rules, name, hash, roles),
-        });
+        return unusable
+            ?? await ChangeAsync(call with { Caller = elevated }, rules => (condition, rules.FindUser(name)) switch
+                {
+                    _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthChangeResult(
+                        null,
+                        denied
+                    ),
+                    (KvConditionKind.NotExists, not null) => AuthChangeResult.Refuse(
+                        ProblemType.ConditionFailed,
+                        $"There is a user '{name}' already."
+                    ),
+                    (KvConditionKind.Exists, null) => AuthChangeResult.Refuse(
+                        ProblemType.UserNotFound,
+                        $"There is no user '{name}'."
+                    ),
+                    (KvConditionKind.ModRevisionIs, _) => AuthChangeResult.Refuse(
+                        ProblemType.InvalidCondition,
+                        "Users have no revisions: use '*'."
+                    ),
+                    _ => ChangeUser(rules, name, hash, roles),
+                });
     }
 
     /// <summary>Builds the change that creates or updates a user, or returns an error.</summary>
@@ -134,7 +177,9 @@ internal sealed class AuthService(
         if (rules.FindPerson(name) is { } person)
         {
             return AuthChangeResult.Refuse(
-                ProblemType.AuthConflict, $"'{name}' signs on at the issuer {person.Issuer}, whose rules decide the roles. See kvctl issuer list.");
+                ProblemType.AuthConflict,
+                $"'{name}' signs on at the issuer {person.Issuer}, whose rules decide the roles. See kvctl issuer list."
+            );
         }
 
         AuthAccount user = rules.FindUser(name) ?? NewAccount(rules, name, isToken: false);
@@ -144,16 +189,34 @@ internal sealed class AuthService(
     }
 
     /// <summary>Builds the change that deletes a role and revokes it from every account.</summary>
-    public static AuthChangeResult RemoveRole(AuthView rules, AuthRole role) => new(new AuthChange(rules.Revision, rules.IsEnabled)
-    {
-        Removals = [role],
-        Puts = [.. rules.Accounts.Where(account => account.Roles.Contains(role.Name)).Select(account =>
-            account with { Roles = [.. account.Roles.Where(name => name != role.Name)] })],
-    }, null);
+    public static AuthChangeResult RemoveRole(AuthView rules, AuthRole role) =>
+        new(
+            new AuthChange(rules.Revision, rules.IsEnabled)
+            {
+                Removals = [role],
+                Puts =
+                [
+                    .. rules
+                        .Accounts.Where(account => account.Roles.Contains(role.Name))
+                        .Select(account =>
+                            account with
+                            {
+                                Roles = [.. account.Roles.Where(name => name != role.Name)],
+                            }
+                        ),
+                ],
+            },
+            null
+        );
 
     /// <summary>Creates a machine token.</summary>
     /// <param name="lifeMs">The token's lifetime in milliseconds; 0 for no expiry.</param>
-    public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCallContext call, string name, IReadOnlyList<string> roles, long lifeMs)
+    public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(
+        ServiceCallContext call,
+        string name,
+        IReadOnlyList<string> roles,
+        long lifeMs
+    )
     {
         // The read brings the leader's time to a node that has just started.
         (_, Problem? unread) = await ReadAsync(call);
@@ -164,17 +227,32 @@ internal sealed class AuthService(
 
         NewToken made = new(TokenHash.NewToken(host), lifeMs == 0 ? 0 : NowMs + lifeMs);
         Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
-            ? AuthChangeResult.Refuse(ProblemType.AuthConflict, $"There is a token '{name}' already. Delete it first, or choose another name.")
+                ? AuthChangeResult.Refuse(
+                    ProblemType.AuthConflict,
+                    $"There is a token '{name}' already. Delete it first, or choose another name."
+                )
             : FindMissingRole(rules, roles) is { } missing ? new AuthChangeResult(null, missing)
             : AuthChangeResult.Put(
                 rules,
-                NewAccount(rules, name, isToken: true) with { Roles = roles, Secret = TokenHash.Of(made.Token).ToString(), ExpiresMs = made.ExpiresMs }));
+                NewAccount(rules, name, isToken: true) with
+                {
+                    Roles = roles,
+                    Secret = TokenHash.Of(made.Token).ToString(),
+                    ExpiresMs = made.ExpiresMs,
+                }
+            ));
         return refused is null ? (made, null) : (null, refused);
     }
 
-    /// <summary>Checks a user's password and issues a token. A JWT that is given as the password is its own token.</summary>
+    /// <summary>
+    /// Checks a user's password and issues a token. A JWT that is given as the password is its own token.
+    /// </summary>
     public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(
-        ServiceCallContext asked, string user, string password, CancellationToken cancellationToken)
+        ServiceCallContext asked,
+        string user,
+        string password,
+        CancellationToken cancellationToken
+    )
     {
         if (authenticator.IsJwt(user, password))
         {
@@ -184,17 +262,28 @@ internal sealed class AuthService(
         asked.Audit?.NoteAbout(user);
 
         // Read the latest user accounts from the cluster, because this node may be behind.
-        ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Authenticated) { WaitsForLeader = asked.WaitsForLeader };
+        ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Authenticated)
+        {
+            WaitsForLeader = asked.WaitsForLeader,
+        };
         (AuthView? rules, Problem? unread) = await ReadAsync(call);
         if (rules is null)
         {
             return (null, unread);
         }
 
-        (Caller caller, Problem? wrong) = await authenticator.LogInAsync(user, password, new Caller(0, null, asked.Caller.From), cancellationToken);
+        (Caller caller, Problem? wrong) = await authenticator.LogInAsync(
+            user,
+            password,
+            new Caller(0, null, asked.Caller.From),
+            cancellationToken
+        );
         if (wrong is not null || !permissions.PermissionsOf(caller).IsAuthenticated)
         {
-            return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user or the password has just been changed."));
+            return (
+                null,
+                wrong ?? new Problem(ProblemType.Unauthenticated, "The user or the password has just been changed.")
+            );
         }
 
         return await IssueLoginAsync(call, caller.Account, caller.SecretRevision);
@@ -202,7 +291,11 @@ internal sealed class AuthService(
 
     /// <summary>Issues a login token for an account whose owner has proved to be that.</summary>
     /// <param name="call">A call of the cluster itself.</param>
-    public async ValueTask<(NewToken? Made, Problem? Problem)> IssueLoginAsync(ServiceCallContext call, long account, long secretRevision)
+    public async ValueTask<(NewToken? Made, Problem? Problem)> IssueLoginAsync(
+        ServiceCallContext call,
+        long account,
+        long secretRevision
+    )
     {
         NewToken made = new(TokenHash.NewToken(host), NowMs + settings.LoginMs);
         LoginSession login = new(TokenHash.Of(made.Token).Value, account, secretRevision, made.ExpiresMs);
@@ -223,12 +316,23 @@ internal sealed class AuthService(
         return (new NewToken(token, caller.ExpiresMs), null);
     }
 
-    /// <summary>Changing a user requires the 'auth' permission, unless the user only changes their own existing password.</summary>
-    private Problem? AuthorizeUserChange(in ServiceCallContext call, AuthView rules, string name, IReadOnlyList<string>? roles)
+    /// <summary>
+    /// Changing a user requires the 'auth' permission, unless the user only changes their own existing password.
+    /// </summary>
+    private Problem? AuthorizeUserChange(
+        in ServiceCallContext call,
+        AuthView rules,
+        string name,
+        IReadOnlyList<string>? roles
+    )
     {
         // A JWT must not be exchanged for a password, which would outlive it.
-        if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && call.Caller.Jwt is null
-            && roles?.SequenceEqual(user.Roles) != false)
+        if (
+            rules.FindUser(name) is { Secret.Length: > 0 } user
+            && user.Number == call.Caller.Account
+            && call.Caller.Jwt is null
+            && roles?.SequenceEqual(user.Roles) != false
+        )
         {
             return permissions.Check(call with { Permission = RequiredPermission.Authenticated }, rules);
         }
@@ -243,46 +347,72 @@ internal sealed class AuthService(
     /// <summary>The error if one of these roles does not exist; otherwise null.</summary>
     public static Problem? FindMissingRole(AuthView rules, IReadOnlyList<string>? roles) =>
         roles?.FirstOrDefault(role => role != AuthRole.Root && rules.FindRole(role) is null) is { } missing
-            ? new Problem(ProblemType.RoleNotFound, $"There is no role '{missing}'. Create it first.") : null;
+            ? new Problem(ProblemType.RoleNotFound, $"There is no role '{missing}'. Create it first.")
+            : null;
 
-    /// <summary>Checks that a root user remains after the change, and that the change stays within the limits.</summary>
+    /// <summary>
+    /// Checks that a root user remains after the change, and that the change stays within the limits.
+    /// </summary>
     /// <returns>The error, or null.</returns>
     public Problem? Check(AuthView rules, AuthChange change)
     {
         AuthView after = rules.Preview(change.Puts, change.Removals);
-        if (change.Puts.Any(record => record.EncodedBytes > AuthRecord.MaxBytes) || after.RecordCount > Math.Max(rules.RecordCount, AuthView.MaxRecords))
+        if (
+            change.Puts.Any(record => record.EncodedBytes > AuthRecord.MaxBytes)
+            || after.RecordCount > Math.Max(rules.RecordCount, AuthView.MaxRecords)
+        )
         {
-            return new Problem(ProblemType.AuthConflict,
-                $"There may be {AuthView.MaxRecords} users, roles, tokens and issuers, of {AuthRecord.MaxBytes >> 10} KiB each.");
+            return new Problem(
+                ProblemType.AuthConflict,
+                $"There may be {AuthView.MaxRecords} users, roles, tokens and issuers, of {AuthRecord.MaxBytes >> 10} KiB each."
+            );
         }
 
         if (change.Encode().Length > HardLimits.MaxValueBytes)
         {
-            return new Problem(ProblemType.AuthConflict, "This changes more accounts than fit into one log entry. Take the role from some of them first.");
+            return new Problem(
+                ProblemType.AuthConflict,
+                "This changes more accounts than fit into one log entry. Take the role from some of them first."
+            );
         }
 
         foreach (AuthIssuer issuer in after.Issuers)
         {
             // Otherwise the rule would admit its tokens as the next user of that name, or grant the next role.
-            if (issuer.Rules.FirstOrDefault(rule => AccessPlan.FindMissingTarget(after, rule) is not null) is { } orphan)
+            if (
+                issuer.Rules.FirstOrDefault(rule => AccessPlan.FindMissingTarget(after, rule) is not null) is { } orphan
+            )
             {
-                string target = orphan.IsForPeople ? $"the roles '{string.Join(", ", orphan.Roles)}'" : $"the user '{orphan.User}'";
-                return new Problem(ProblemType.AuthConflict, $"A rule of the issuer {issuer.Name} names {target}. First remove it with kvctl issuer unmap.");
+                string target = orphan.IsForPeople
+                    ? $"the roles '{string.Join(", ", orphan.Roles)}'"
+                    : $"the user '{orphan.User}'";
+                return new Problem(
+                    ProblemType.AuthConflict,
+                    $"A rule of the issuer {issuer.Name} names {target}. First remove it with kvctl issuer unmap."
+                );
             }
         }
 
-        if (!change.IsEnabled || after.Accounts.Any(CanLogInAsRoot) || after.Issuers.Any(issuer => AdmitsRoot(rules, after, issuer)))
+        if (
+            !change.IsEnabled
+            || after.Accounts.Any(CanLogInAsRoot)
+            || after.Issuers.Any(issuer => AdmitsRoot(rules, after, issuer))
+        )
         {
             return null;
         }
 
-        return new Problem(ProblemType.AuthConflict,
+        return new Problem(
+            ProblemType.AuthConflict,
             "With authentication, a user with the role 'root' must be able to log in: with a password, with a certificate if --tls-client-ca is given, or "
-            + "by an unchanged rule that comes first in its issuer. Add one with 'kvctl user add NAME --role root'.");
+                + "by an unchanged rule that comes first in its issuer. Add one with 'kvctl user add NAME --role root'."
+        );
     }
 
-    /// <summary>The cluster cannot know which tokens exist. So a rule counts only if no other user's rule comes before it, and if this change leaves its
-    /// claims and an audience as they were.</summary>
+    /// <summary>
+    /// The cluster cannot know which tokens exist. So a rule counts only if no other user's rule comes before it, and
+    /// if this change leaves its claims and an audience as they were.
+    /// </summary>
     private static bool AdmitsRoot(AuthView before, AuthView after, AuthIssuer issuer)
     {
         AuthIssuer? old = before.FindIssuerByUrl(issuer.Url);
@@ -291,11 +421,14 @@ internal sealed class AuthService(
             return false;
         }
 
-        return issuer.Rules.Where(rule => !rule.IsForPeople)
+        return issuer
+            .Rules.Where(rule => !rule.IsForPeople)
             .TakeWhile(rule => after.FindUser(rule.User)!.Roles.Contains(AuthRole.Root))
             .Any(rule => old.Rules.Any(rule.IsSameAs));
     }
 
     private bool CanLogInAsRoot(AuthAccount user) =>
-        user.IsUser && user.Roles.Contains(AuthRole.Root) && (user.HasPassword || (user.Secret.Length == 0 && settings.Tls?.Authorities is not null));
+        user.IsUser
+        && user.Roles.Contains(AuthRole.Root)
+        && (user.HasPassword || (user.Secret.Length == 0 && settings.Tls?.Authorities is not null));
 }

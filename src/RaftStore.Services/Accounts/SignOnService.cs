@@ -9,9 +9,18 @@ using RaftStore.Services.Issuers;
 
 namespace RaftStore.Services.Accounts;
 
-/// <summary>Single sign-on for the dashboard: OpenID Connect's code flow with PKCE, as a public client, so that the cluster stores no secret (ADR 56). The
-/// node talks to the issuer, and the person ends up with an ordinary login. Thread-safe.</summary>
-internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, AuthService auth, IssuerKeys keys, JwtVerifier jwts, IIssuerTransport transport)
+/// <summary>
+/// Single sign-on for the dashboard: OpenID Connect's code flow with PKCE, as a public client, so that the cluster
+/// stores no secret (ADR 56). The node talks to the issuer, and the person ends up with an ordinary login. Thread-safe.
+/// </summary>
+internal sealed class SignOnService(
+    ReplicaHost host,
+    Authorizer permissions,
+    AuthService auth,
+    IssuerKeys keys,
+    JwtVerifier jwts,
+    IIssuerTransport transport
+)
 {
     /// <summary>Anybody may try to finish a sign-on, and each attempt is a request to the issuer.</summary>
     private const int MaxExchanges = 8;
@@ -26,7 +35,12 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
     private int _exchanges;
 
     /// <summary>The names of the issuers at which people can sign on, as far as this node knows.</summary>
-    public string[] Providers => [.. (permissions.Rules?.Issuers ?? []).Where(issuer => issuer.ClientId.Length > 0).Select(issuer => issuer.Name)];
+    public string[] Providers =>
+        [
+            .. (permissions.Rules?.Issuers ?? [])
+                .Where(issuer => issuer.ClientId.Length > 0)
+                .Select(issuer => issuer.Name),
+        ];
 
     /// <summary>Prepares the browser's visit to the issuer.</summary>
     public async ValueTask<(SignOnStart? Start, Problem? Problem)> StartAsync(SignOnStartRequest request)
@@ -54,8 +68,13 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         return (start with { Url = $"{endpoint}{(endpoint.Contains('?') ? '&' : '?')}{parameters}" }, null);
     }
 
-    /// <summary>Redeems the code with which the browser has returned, updates the person's account, and issues a login.</summary>
-    public async ValueTask<(NewTokenResponse? Login, Problem? Problem)> FinishAsync(ServiceCallContext asked, SignOnFinishRequest request)
+    /// <summary>
+    /// Redeems the code with which the browser has returned, updates the person's account, and issues a login.
+    /// </summary>
+    public async ValueTask<(NewTokenResponse? Login, Problem? Problem)> FinishAsync(
+        ServiceCallContext asked,
+        SignOnFinishRequest request
+    )
     {
         (AuthIssuer? issuer, Problem? unusable) = await FindAsync(request.Issuer);
         if (issuer is null)
@@ -67,7 +86,10 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         {
             if (Interlocked.Increment(ref _exchanges) > MaxExchanges)
             {
-                return (null, new Problem(ProblemType.Overloaded, "Too many people are signing on at once. Try again."));
+                return (
+                    null,
+                    new Problem(ProblemType.Overloaded, "Too many people are signing on at once. Try again.")
+                );
             }
 
             (JsonElement[] claims, Problem? refused) = await RedeemAsync(asked, issuer, request);
@@ -75,7 +97,10 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         }
         catch (IssuerException failure)
         {
-            return (null, new Problem(ProblemType.Unauthenticated, $"The sign-on at {issuer.Name} has failed: {failure.Message}."));
+            return (
+                null,
+                new Problem(ProblemType.Unauthenticated, $"The sign-on at {issuer.Name} has failed: {failure.Message}.")
+            );
         }
         finally
         {
@@ -83,11 +108,17 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         }
     }
 
-    /// <summary>People can often choose their own names. So a name always shows its issuer, and never belongs to two accounts.</summary>
+    /// <summary>
+    /// People can often choose their own names. So a name always shows its issuer, and never belongs to two accounts.
+    /// </summary>
     private static string NameFor(AuthView rules, AuthIssuer issuer, JsonElement[] claims)
     {
-        string given = NameClaims.SelectMany(claim => claims.Select(set => set.Text(claim))).First(text => !string.IsNullOrEmpty(text))!;
-        string shown = string.Concat(given.EnumerateRunes().Where(letter => !Rune.IsControl(letter)).Take(MaxNameLength));
+        string given = NameClaims
+            .SelectMany(claim => claims.Select(set => set.Text(claim)))
+            .First(text => !string.IsNullOrEmpty(text))!;
+        string shown = string.Concat(
+            given.EnumerateRunes().Where(letter => !Rune.IsControl(letter)).Take(MaxNameLength)
+        );
 
         // A name such as a/../b could not be deleted, because no URL can have it.
         shown = shown.Replace('/', '_');
@@ -101,9 +132,12 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
     }
 
     private static string[] RolesFor(AuthIssuer issuer, JsonElement[] claims) =>
-    [
-        .. issuer.Rules.Where(rule => rule.Claims.All(pattern => Jwt.Matches(pattern, claims))).SelectMany(rule => rule.Roles).Distinct(),
-    ];
+        [
+            .. issuer
+                .Rules.Where(rule => rule.Claims.All(pattern => Jwt.Matches(pattern, claims)))
+                .SelectMany(rule => rule.Roles)
+                .Distinct(),
+        ];
 
     private string NewSecret()
     {
@@ -121,15 +155,29 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
 
         return permissions.Rules?.FindIssuer(name) switch
         {
-            null or { ClientId: "" } => (null, new Problem(ProblemType.IssuerNotFound, $"Nobody signs on at an issuer {UntrustedJson.Quote(name)}.")),
-            { Endpoints.Token: "" } => (null, new Problem(ProblemType.NotReady, $"The issuer {name} has not been reached yet. kvctl status says why.")),
+            null or { ClientId: "" } => (
+                null,
+                new Problem(ProblemType.IssuerNotFound, $"Nobody signs on at an issuer {UntrustedJson.Quote(name)}.")
+            ),
+            { Endpoints.Token: "" } => (
+                null,
+                new Problem(ProblemType.NotReady, $"The issuer {name} has not been reached yet. kvctl status says why.")
+            ),
             var issuer => (issuer, null),
         };
     }
 
-    /// <returns>The claims of the ID token, and then those of the user info endpoint. Many issuers send the groups only there.</returns>
-    /// <exception cref="IssuerException">The issuer has refused the code, or its response does not belong to this sign-on.</exception>
-    private async Task<(JsonElement[] Claims, Problem? Problem)> RedeemAsync(ServiceCallContext asked, AuthIssuer issuer, SignOnFinishRequest request)
+    /// <returns>
+    /// The claims of the ID token, and then those of the user info endpoint. Many issuers send the groups only there.
+    /// </returns>
+    /// <exception cref="IssuerException">
+    /// The issuer has refused the code, or its response does not belong to this sign-on.
+    /// </exception>
+    private async Task<(JsonElement[] Claims, Problem? Problem)> RedeemAsync(
+        ServiceCallContext asked,
+        AuthIssuer issuer,
+        SignOnFinishRequest request
+    )
     {
         Dictionary<string, string> form = new()
         {
@@ -139,7 +187,9 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
             ["code"] = request.Code,
             ["code_verifier"] = request.Verifier,
         };
-        byte[] body = await transport.SendAsync(new IssuerRequest(issuer.Endpoints.Token, issuer.Authorities, Form: form));
+        byte[] body = await transport.SendAsync(
+            new IssuerRequest(issuer.Endpoints.Token, issuer.Authorities, Form: form)
+        );
         JsonElement? tokens = UntrustedJson.ParseObject(body);
         string idToken = tokens?.Text("id_token") ?? throw new IssuerException("its response has no ID token");
         (VerifiedJwt? verified, Problem? refused) = await jwts.VerifyAsync(idToken, isIdToken: true, asked.Caller.From);
@@ -148,7 +198,11 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
             return ([], refused);
         }
 
-        if (token.Issuer != issuer.Url || token.Claims.Text("nonce") != request.Nonce || (token.Claims.Text("azp") ?? issuer.ClientId) != issuer.ClientId)
+        if (
+            token.Issuer != issuer.Url
+            || token.Claims.Text("nonce") != request.Nonce
+            || (token.Claims.Text("azp") ?? issuer.ClientId) != issuer.ClientId
+        )
         {
             throw new IssuerException("its ID token belongs to another sign-on");
         }
@@ -172,7 +226,11 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         return ([token.Claims, userInfo], null);
     }
 
-    private async Task<(NewTokenResponse? Login, Problem? Problem)> LogInAsync(ServiceCallContext asked, AuthIssuer issuer, JsonElement[] claims)
+    private async Task<(NewTokenResponse? Login, Problem? Problem)> LogInAsync(
+        ServiceCallContext asked,
+        AuthIssuer issuer,
+        JsonElement[] claims
+    )
     {
         string subject = claims[0].Text("sub")!;
         string secret = AuthAccount.SecretOf(issuer, subject);
@@ -181,13 +239,25 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         AuthAccount? person = null;
         Problem? refused = await auth.ChangeAsync(call, rules =>
         {
-            if (rules.FindIssuer(issuer.Name) is not { } current || current.Url != issuer.Url || current.ClientId != issuer.ClientId)
+            if (
+                rules.FindIssuer(issuer.Name) is not { } current
+                || current.Url != issuer.Url
+                || current.ClientId != issuer.ClientId
+            )
             {
-                return AuthChangeResult.Refuse(ProblemType.AuthConflict, "The issuer has just been changed. Sign on again.");
+                return AuthChangeResult.Refuse(
+                    ProblemType.AuthConflict,
+                    "The issuer has just been changed. Sign on again."
+                );
             }
 
             AuthAccount? old = rules.Accounts.FirstOrDefault(account => account.IsPerson && account.Secret == secret);
-            person = old ?? AuthService.NewAccount(rules, NameFor(rules, issuer, claims), isToken: false) with { IsPerson = true, Secret = secret };
+            person = old
+                ?? AuthService.NewAccount(rules, NameFor(rules, issuer, claims), isToken: false) with
+                {
+                    IsPerson = true,
+                    Secret = secret,
+                };
             person = person with { Roles = RolesFor(current, claims) };
             if (person.Roles.Count == 0)
             {
@@ -200,10 +270,22 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         asked.Audit?.NoteAbout(person?.Name);
         if (refused is not null || person is not { Roles.Count: > 0 })
         {
-            return (null, refused ?? new Problem(ProblemType.Forbidden, $"You have signed on as {person!.Name}, but no rule gives you a role here."));
+            return (
+                null,
+                refused
+                    ?? new Problem(
+                        ProblemType.Forbidden,
+                        $"You have signed on as {person!.Name}, but no rule gives you a role here."
+                    )
+            );
         }
 
         (NewToken? made, refused) = await auth.IssueLoginAsync(call, person.Number, person.SecretRevision);
-        return made is null ? (null, refused) : (new NewTokenResponse(made.Token, DateTimeOffset.FromUnixTimeMilliseconds(made.ExpiresMs), person.Name), null);
+        return made is null
+            ? (null, refused)
+            : (
+                new NewTokenResponse(made.Token, DateTimeOffset.FromUnixTimeMilliseconds(made.ExpiresMs), person.Name),
+                null
+            );
     }
 }

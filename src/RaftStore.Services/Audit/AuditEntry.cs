@@ -3,7 +3,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Collects the audit data of one request. The permission check records each key that it checks, so no key access can escape the audit log.</summary>
+/// <summary>
+/// Collects the audit data of one request. The permission check records each key that it checks, so no key access can
+/// escape the audit log.
+/// </summary>
 /// <param name="log">The audit log to write to.</param>
 /// <param name="action">The requested action.</param>
 /// <param name="who">The caller's name; null if the caller is unauthenticated.</param>
@@ -16,8 +19,10 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private const string Ok = "ok";
     private const string Continued = "continued";
 
-    /// <summary>The maximum number of keys or ranges per line. If a request needs more lines, every line except the last has the outcome
-    /// <c>continued</c>.</summary>
+    /// <summary>
+    /// The maximum number of keys or ranges per line. If a request needs more lines, every line except the last has the
+    /// outcome <c>continued</c>.
+    /// </summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
 
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
@@ -26,7 +31,9 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>The keys of a failed request are cut after this many bytes, because anybody can send one.</summary>
     private const int MaxFailedKeyBytes = 1024;
 
-    /// <summary>A lease with more keys is logged with their common prefix, because a short request must not cause a long line.</summary>
+    /// <summary>
+    /// A lease with more keys is logged with their common prefix, because a short request must not cause a long line.
+    /// </summary>
     private const int MaxLeaseKeys = 16;
 
     /// <summary>How many different renewals a stream remembers. Most clients have one lease.</summary>
@@ -37,14 +44,19 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private string? _about;
     private bool _isWritten;
 
-    /// <summary>True if the caller used a machine token. The caller's name alone is ambiguous, because a token and a user may have the same name.</summary>
+    /// <summary>
+    /// True if the caller used a machine token. The caller's name alone is ambiguous, because a token and a user may
+    /// have the same name.
+    /// </summary>
     public bool IsOfToken { get; init; }
 
     /// <summary>The claims <c>iss</c> and <c>sub</c> of the caller's JWT; null without one.</summary>
     public (string Issuer, string? Subject)? Jwt { get; set; }
 
-    /// <summary>True if the request may be part of an attempt to flood the audit log. A request counts as a possible flood if its caller is rate-limited, or if
-    /// the caller is anonymous although authentication is enabled.</summary>
+    /// <summary>
+    /// True if the request may be part of an attempt to flood the audit log. A request counts as a possible flood if
+    /// its caller is rate-limited, or if the caller is anonymous although authentication is enabled.
+    /// </summary>
     public bool MayBeFlood { get; init; }
 
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
@@ -62,12 +74,22 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>What a change of users, roles or tokens grants and revokes. Each record gets its own line.</summary>
     public IReadOnlyList<AuditedGrants> Grants { get; set; } = [];
 
-    /// <summary>The outcome of the request's last write, which stands even if the client never gets the response; null if there is none.</summary>
+    /// <summary>
+    /// The outcome of the request's last write, which stands even if the client never gets the response; null if there
+    /// is none.
+    /// </summary>
     public string? WriteOutcome { get; set; }
 
-    /// <summary>The error with which to refuse an access, because its line could not be written; otherwise null.</summary>
-    public Problem? Refusal => log.MustRefuse
-        ? new Problem(ProblemType.Overloaded, "The audit log cannot be written, and --audit-log-full refuse forbids requests without it.") : null;
+    /// <summary>
+    /// The error with which to refuse an access, because its line could not be written; otherwise null.
+    /// </summary>
+    public Problem? Refusal =>
+        log.MustRefuse
+            ? new Problem(
+                ProblemType.Overloaded,
+                "The audit log cannot be written, and --audit-log-full refuse forbids requests without it."
+            )
+            : null;
 
     /// <summary>The outcome of a request that has ended with this error, or with none.</summary>
     public static string OutcomeOf(Problem? problem) => problem?.Type.Name ?? Ok;
@@ -116,8 +138,13 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         }
     }
 
-    /// <summary>Writes the line of a renewal on a stream, unless the stream has had the same one. Only this method is thread-safe.</summary>
-    /// <remarks>The rate limit does not count a stream's messages, so a line for each would let one stream flood the log.</remarks>
+    /// <summary>
+    /// Writes the line of a renewal on a stream, unless the stream has had the same one. Only this method is
+    /// thread-safe.
+    /// </summary>
+    /// <remarks>
+    /// The rate limit does not count a stream's messages, so a line for each would let one stream flood the log.
+    /// </remarks>
     public void WriteRenewal(long lease, Problem? problem)
     {
         string outcome = OutcomeOf(problem);
@@ -152,7 +179,10 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     }
 
     /// <summary>Writes the line at the end of the request, unless the line is already written.</summary>
-    /// <param name="isCutOff">True if this node has closed the connection to free its memory. To a handler, that looks as if the client had left.</param>
+    /// <param name="isCutOff">
+    /// True if this node has closed the connection to free its memory. To a handler, that looks as if the client had
+    /// left.
+    /// </param>
     public void End(string outcome, bool isCutOff = false)
     {
         if (_isWritten)
@@ -169,7 +199,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         Write(outcome);
     }
 
-    private static string Cut(string text) => text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
+    private static string Cut(string text) =>
+        text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
 
     /// <summary>Widens a range until its bounds are short. A long key becomes a prefix.</summary>
     private static AuditedKeys Cut(AuditedKeys one)
@@ -181,15 +212,21 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
             end = KeyRange.Prefix(end.Value[..MaxFailedKeyBytes]).End;
         }
 
-        return one with { Keys = end is null ? KeyRange.From(start) : KeyRange.Between(start, end.Value) };
+        return one with
+        {
+            Keys = end is null ? KeyRange.From(start) : KeyRange.Between(start, end.Value),
+        };
     }
 
     /// <summary>Records keys that a request accesses or refers to.</summary>
     public void Note(KeyRange keys, KeyAccess access)
     {
-        // A written key is listed separately even if it lies in a listed range. A key that is both read and written is listed once.
+        // A written key is listed separately even if it lies in a listed range. A key that is both read and written is
+        // listed once.
         bool isWrite = access == KeyAccess.Write;
-        int same = _keys.FindIndex(known => known.Keys.Contains(keys) && (keys.Contains(known.Keys) || !(isWrite || known.IsWrite)));
+        int same = _keys.FindIndex(known =>
+            known.Keys.Contains(keys) && (keys.Contains(known.Keys) || !(isWrite || known.IsWrite))
+        );
         if (same >= 0)
         {
             _keys[same] = _keys[same] with { IsWrite = isWrite || _keys[same].IsWrite };
@@ -221,7 +258,11 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
             Since = Since,
             Lease = Lease,
         };
-        foreach (AuditLine one in Grants.Select(record => line with { About = Cut(record.Name), Grants = record }).DefaultIfEmpty(line))
+        foreach (
+            AuditLine one in Grants
+                .Select(record => line with { About = Cut(record.Name), Grants = record })
+                .DefaultIfEmpty(line)
+        )
         {
             log.Write(one, mayBeFlood);
         }
@@ -238,8 +279,18 @@ internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite, long Re
 /// <summary>A line of the audit log.</summary>
 /// <param name="Skipped">How many lines were discarded by throttling before this line.</param>
 internal sealed record AuditLine(
-    DateTimeOffset Time, string? Who, string? From, string Action, string? About, IReadOnlyList<AuditedKeys> Keys, string Outcome, long Revision,
-    bool IsOfToken = false, bool? Succeeded = null, long Skipped = 0)
+    DateTimeOffset Time,
+    string? Who,
+    string? From,
+    string Action,
+    string? About,
+    IReadOnlyList<AuditedKeys> Keys,
+    string Outcome,
+    long Revision,
+    bool IsOfToken = false,
+    bool? Succeeded = null,
+    long Skipped = 0
+)
 {
     /// <inheritdoc cref="AuditEntry.Jwt"/>
     public (string Issuer, string Subject)? Jwt { get; init; }
@@ -254,5 +305,6 @@ internal sealed record AuditLine(
     public AuditedGrants? Grants { get; init; }
 
     /// <summary>The approximate memory size of the line, in bytes.</summary>
-    public long Bytes => 1024 + (Grants?.Bytes ?? 0) + Keys.Sum(one => 64L + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
+    public long Bytes =>
+        1024 + (Grants?.Bytes ?? 0) + Keys.Sum(one => 64L + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
 }

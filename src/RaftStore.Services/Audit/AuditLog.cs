@@ -10,15 +10,22 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Writes one line of JSON per request to a file, a pipe or standard output, in the background. A full file is rotated, and the oldest file is
-/// deleted.</summary>
-/// <remarks>Before each write, the log checks that its path still leads to the open file. So it follows logrotate without a signal.</remarks>
+/// <summary>
+/// Writes one line of JSON per request to a file, a pipe or standard output, in the background. A full file is rotated,
+/// and the oldest file is deleted.
+/// </summary>
+/// <remarks>
+/// Before each write, the log checks that its path still leads to the open file. So it follows logrotate without a
+/// signal.
+/// </remarks>
 internal sealed class AuditLog : IAsyncDisposable
 {
     /// <summary>How many rotated files are kept.</summary>
     private const int MaxOldFiles = 10;
 
-    /// <summary>Memory for lines that wait to be written: enough for 60,000 ordinary lines, or a few lines of maximum length.</summary>
+    /// <summary>
+    /// Memory for lines that wait to be written: enough for 60,000 ordinary lines, or a few lines of maximum length.
+    /// </summary>
     private const long MaxWaitingBytes = 64 << 20;
 
     private const int BatchBytes = 64 << 10;
@@ -26,8 +33,10 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How often an idle log checks its file, and a failed write is repeated.</summary>
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long logrotate gets to create the next file and set its owner, once it has renamed the last. If it finds a file there, it complains, and
-    /// renames that too.</summary>
+    /// <summary>
+    /// How long logrotate gets to create the next file and set its owner, once it has renamed the last. If it finds a
+    /// file there, it complains, and renames that too.
+    /// </summary>
     private static readonly TimeSpan CreationDelay = TimeSpan.FromMilliseconds(100);
 
     /// <summary>A write that takes longer counts as failing. A busy disk or a log collector pauses for less.</summary>
@@ -39,13 +48,30 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly string _node;
     private readonly ILogger _log;
     private readonly TimeProvider _time;
-    private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(
+        new UnboundedChannelOptions { SingleReader = true }
+    );
 
-    /// <summary>Throttles lines that may be part of a flood, so that an attacker would need days to push older lines out of a default-sized audit log. Failed
-    /// logins and renewals have separate limits, so a flood of other requests cannot hide them.</summary>
-    private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, (bool, bool)>(line =>
-        RateLimitPartition.GetTokenBucketLimiter((line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name, line.Lease != 0),
-            _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));
+    /// <summary>
+    /// Throttles lines that may be part of a flood, so that an attacker would need days to push older lines out of a
+    /// default-sized audit log. Failed logins and renewals have separate limits, so a flood of other requests cannot
+    /// hide them.
+    /// </summary>
+    private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<
+        AuditLine,
+        (bool, bool)
+    >(line =>
+        RateLimitPartition.GetTokenBucketLimiter(
+            (line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name, line.Lease != 0),
+            _ =>
+                new()
+                {
+                    TokenLimit = 1000,
+                    TokensPerPeriod = 1,
+                    ReplenishmentPeriod = TimeSpan.FromSeconds(1),
+                }
+        )
+    );
 
     /// <summary>The lines that are being written. They outlast a restart of the writer.</summary>
     private readonly ArrayBufferWriter<byte> _batch = new(2 * BatchBytes);
@@ -87,7 +113,10 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How many lines were lost because they could not be written.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
-    /// <summary>A clause that says why lines cannot be written now; null if they can. It changes within seconds, also on an idle node. Thread-safe.</summary>
+    /// <summary>
+    /// A clause that says why lines cannot be written now; null if they can. It changes within seconds, also on an idle
+    /// node. Thread-safe.
+    /// </summary>
     public string? Failure
     {
         get
@@ -111,10 +140,13 @@ internal sealed class AuditLog : IAsyncDisposable
 
     private string Destination => _settings.Path == StandardStreams.Dash ? "standard output" : _settings.Path;
 
-    private bool IsStalled => Interlocked.Read(ref _writingSince) is not 0 and long since && _time.GetElapsedTime(since) >= StallTimeout;
+    private bool IsStalled =>
+        Interlocked.Read(ref _writingSince) is not 0 and long since && _time.GetElapsedTime(since) >= StallTimeout;
 
     /// <summary>Queues a line. The line is discarded if the queue is full.</summary>
-    /// <param name="mayBeFlood">True to throttle the line: excess lines are only counted, so an attacker cannot push evidence out of the files.</param>
+    /// <param name="mayBeFlood">
+    /// True to throttle the line: excess lines are only counted, so an attacker cannot push evidence out of the files.
+    /// </param>
     public void Write(AuditLine line, bool mayBeFlood = false)
     {
         using RateLimitLease? permit = mayBeFlood ? _floodLines.AttemptAcquire(line) : null;
@@ -122,15 +154,20 @@ internal sealed class AuditLog : IAsyncDisposable
         {
             Interlocked.Increment(ref _skipped);
         }
-        else if (Interlocked.Add(ref _waitingBytes, line.Bytes) > MaxWaitingBytes
-            || !_waiting.Writer.TryWrite(line with { Skipped = Interlocked.Exchange(ref _skipped, 0) }))
+        else if (
+            Interlocked.Add(ref _waitingBytes, line.Bytes) > MaxWaitingBytes
+            || !_waiting.Writer.TryWrite(line with { Skipped = Interlocked.Exchange(ref _skipped, 0) })
+        )
         {
             Interlocked.Add(ref _waitingBytes, -line.Bytes);
             Interlocked.Increment(ref _dropped);
         }
     }
 
-    /// <summary>Writes the waiting lines. Gives up if a write hangs, so that a pipe that nobody reads cannot keep the node from stopping.</summary>
+    /// <summary>
+    /// Writes the waiting lines. Gives up if a write hangs, so that a pipe that nobody reads cannot keep the node from
+    /// stopping.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         _isStopping = true;
@@ -174,7 +211,9 @@ internal sealed class AuditLog : IAsyncDisposable
         Close();
     }
 
-    /// <param name="formatted">A buffer for the line, so that one that cannot be formatted does not damage the others.</param>
+    /// <param name="formatted">
+    /// A buffer for the line, so that one that cannot be formatted does not damage the others.
+    /// </param>
     private void AddToBatch(AuditLine line, ArrayBufferWriter<byte> formatted)
     {
         Interlocked.Add(ref _waitingBytes, -line.Bytes);

@@ -6,8 +6,10 @@ using RaftStore.Services.Issuers;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>What a change grants and revokes for one record: an account's roles, a role's permissions, or what an issuer is trusted for. Each is kept as
-/// JSON, which makes them comparable.</summary>
+/// <summary>
+/// What a change grants and revokes for one record: an account's roles, a role's permissions, or what an issuer is
+/// trusted for. Each is kept as JSON, which makes them comparable.
+/// </summary>
 internal sealed class AuditedGrants
 {
     private readonly SortedSet<string> _granted;
@@ -32,15 +34,18 @@ internal sealed class AuditedGrants
     /// <summary>One for each record that a change affects.</summary>
     /// <param name="rules">The rules before the change.</param>
     public static AuditedGrants[] Of(AuthView rules, AuthChange change) =>
-    [
-        .. change.Removals.Select(record => new AuditedGrants(record, after: null)),
-        .. change.Puts.Select(record => new AuditedGrants(rules.FindSameAs(record), record)),
-    ];
+        [
+            .. change.Removals.Select(record => new AuditedGrants(record, after: null)),
+            .. change.Puts.Select(record => new AuditedGrants(rules.FindSameAs(record), record)),
+        ];
 
     /// <summary>The approximate memory size, in bytes.</summary>
     public long Bytes => _granted.Concat(_revoked).Sum(grant => 64L + (sizeof(char) * grant.Length));
 
-    /// <summary>Writes the fields <c>kind</c>, <c>deleted</c>, <c>granted</c>, <c>revoked</c> and <c>newPassword</c>, unless they are empty.</summary>
+    /// <summary>
+    /// Writes the fields <c>kind</c>, <c>deleted</c>, <c>granted</c>, <c>revoked</c> and <c>newPassword</c>, unless
+    /// they are empty.
+    /// </summary>
     public void WriteTo(Utf8JsonWriter json)
     {
         json.WriteString("kind"u8, _kind);
@@ -68,16 +73,27 @@ internal sealed class AuditedGrants
 
     /// <summary>The word for a record's kind.</summary>
     public static string KindOf(AuthRecord? record) =>
-        record switch { AuthRole => "role", AuthIssuer => "issuer", AuthAccount { IsToken: true } => "token", _ => "user" };
+        record switch
+        {
+            AuthRole => "role",
+            AuthIssuer => "issuer",
+            AuthAccount { IsToken: true } => "token",
+            _ => "user",
+        };
 
     /// <summary>What a record grants, each as JSON; empty for null.</summary>
-    public static string[] GrantsOf(AuthRecord? record) => record switch
-    {
-        AuthAccount account => [.. account.Roles.Select(Quote)],
-        AuthRole role => [.. role.Permissions.Select(ToJson), .. ToJson(role.Admin)],
-        AuthIssuer issuer => [.. SettingsOf(issuer), .. issuer.Rules.Select((rule, index) => ToJson(rule).Insert(1, $"\"rule\":{index + 1},"))],
-        _ => [],
-    };
+    public static string[] GrantsOf(AuthRecord? record) =>
+        record switch
+        {
+            AuthAccount account => [.. account.Roles.Select(Quote)],
+            AuthRole role => [.. role.Permissions.Select(ToJson), .. ToJson(role.Admin)],
+            AuthIssuer issuer =>
+            [
+                .. SettingsOf(issuer),
+                .. issuer.Rules.Select((rule, index) => ToJson(rule).Insert(1, $"\"rule\":{index + 1},")),
+            ],
+            _ => [],
+        };
 
     private static string Quote(string text) => $"\"{JsonEncodedText.Encode(text)}\"";
 
@@ -86,25 +102,36 @@ internal sealed class AuditedGrants
 
     private static IEnumerable<string> SettingsOf(AuthIssuer issuer)
     {
-        IEnumerable<string> fixedKeys = issuer.HasFixedKeys ? issuer.Keys.Select(key => $"{JwkSet.IdOf(key)} {FingerprintOf(key)}") : [];
+        IEnumerable<string> fixedKeys = issuer.HasFixedKeys
+            ? issuer.Keys.Select(key => $"{JwkSet.IdOf(key)} {FingerprintOf(key)}")
+            : [];
         (string Name, string Value)[] settings =
         [
-            ("issuer", issuer.Url), ("jwksUrl", issuer.KeysUrl), ("clientId", issuer.ClientId), ("ca", FingerprintOf(issuer.Authorities)),
-            .. issuer.Audiences.Select(audience => ("audience", audience)), .. fixedKeys.Select(key => ("key", key)),
+            ("issuer", issuer.Url),
+            ("jwksUrl", issuer.KeysUrl),
+            ("clientId", issuer.ClientId),
+            ("ca", FingerprintOf(issuer.Authorities)),
+            .. issuer.Audiences.Select(audience => ("audience", audience)),
+            .. fixedKeys.Select(key => ("key", key)),
         ];
-        return settings.Where(setting => setting.Value.Length > 0).Select(setting => $$"""{"{{setting.Name}}":{{Quote(setting.Value)}}}""");
+        return settings
+            .Where(setting => setting.Value.Length > 0)
+            .Select(setting => $$"""{"{{setting.Name}}":{{Quote(setting.Value)}}}""");
     }
 
     private static string ToJson(IssuerRule rule)
     {
         string claims = string.Join(',', rule.Claims.Select(claim => $"{Quote(claim.Path)}:{Quote(claim.Value)}"));
-        string effect = rule.IsForPeople ? $"\"roles\":[{string.Join(',', rule.Roles.Select(Quote))}]" : $"\"user\":{Quote(rule.User)}";
+        string effect = rule.IsForPeople
+            ? $"\"roles\":[{string.Join(',', rule.Roles.Select(Quote))}]"
+            : $"\"user\":{Quote(rule.User)}";
         return $"{{\"claims\":{{{claims}}},{effect}}}";
     }
 
-    private static IEnumerable<string> ToJson(AdminPermissions admin) => Enum.GetValues<AdminPermissions>()
-        .Where(one => byte.IsPow2((byte)one) && admin.HasFlag(one))
-        .Select(one => $$"""{"admin":"{{one.ToString().ToLowerInvariant()}}"}""");
+    private static IEnumerable<string> ToJson(AdminPermissions admin) =>
+        Enum.GetValues<AdminPermissions>()
+            .Where(one => byte.IsPow2((byte)one) && admin.HasFlag(one))
+            .Select(one => $$"""{"admin":"{{one.ToString().ToLowerInvariant()}}"}""");
 
     private static string ToJson(KeyPermission permission)
     {
@@ -113,7 +140,15 @@ internal sealed class AuditedGrants
         {
             json.WriteStartObject();
             KeyRangeJsonWriter.Write(json, permission.Keys);
-            json.WriteString("access"u8, permission.Access switch { KeyAccess.Read => "read", KeyAccess.Write => "write", _ => "readwrite" });
+            json.WriteString(
+                "access"u8,
+                permission.Access switch
+                {
+                    KeyAccess.Read => "read",
+                    KeyAccess.Write => "write",
+                    _ => "readwrite",
+                }
+            );
             json.WriteEndObject();
         }
 

@@ -5,8 +5,10 @@ using RaftStore.Kv;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Writes a key range as <c>key</c>, <c>prefix</c>, or <c>start</c> and <c>end</c>. A binary key is written in base64url, and its field name gets the
-/// suffix <c>64</c>.</summary>
+/// <summary>
+/// Writes a key range as <c>key</c>, <c>prefix</c>, or <c>start</c> and <c>end</c>. A binary key is written in
+/// base64url, and its field name gets the suffix <c>64</c>.
+/// </summary>
 internal static class KeyRangeJsonWriter
 {
     /// <summary>The suffix that marks a field as base64url-encoded.</summary>

@@ -9,8 +9,17 @@ using RaftStore.Services.Issuers;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Authenticates callers: by a token of the cluster or of an issuer, by a user name and password, or by a client certificate.</summary>
-internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, PasswordHashing passwords, JwtVerifier jwts, ServerSettings settings)
+/// <summary>
+/// Authenticates callers: by a token of the cluster or of an issuer, by a user name and password, or by a client
+/// certificate.
+/// </summary>
+internal sealed class Authenticator(
+    ReplicaHost host,
+    Authorizer permissions,
+    PasswordHashing passwords,
+    JwtVerifier jwts,
+    ServerSettings settings
+)
 {
     private const string CommonNameOid = "2.5.4.3";
     private const string Bearer = "Bearer ";
@@ -18,23 +27,39 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     /// <summary>The memory of a cached token, without its text.</summary>
     private const int KnownBytes = 300;
 
-    /// <summary>The cache holds at least 10,000 of the cluster's own tokens. A JWT takes twelve times as much, so a large node gives the cache more.</summary>
+    /// <summary>
+    /// The cache holds at least 10,000 of the cluster's own tokens. A JWT takes twelve times as much, so a large node
+    /// gives the cache more.
+    /// </summary>
     private readonly long _maxKnownBytes = Math.Max(4 << 20, settings.MaxMemoryBytes / 256);
 
     private readonly ConditionalWeakTable<X509Certificate2, CertificateNames> _names = [];
 
-    /// <summary>The callers of recent tokens, which saves hashing or verifying them. Their credentials are still checked at each use.</summary>
+    /// <summary>
+    /// The callers of recent tokens, which saves hashing or verifying them. Their credentials are still checked at each
+    /// use.
+    /// </summary>
     private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
 
     private long _knownBytes;
 
-    /// <summary>True if a password is a platform's token. etcd's clients have no other place for one. A user's real password may look like a JWT too, but
-    /// not like one of a known issuer.</summary>
-    public bool IsJwt(string user, string password) => Jwt.HasForm(password) && Jwt.Read(password) is { } token && permissions.Rules is { } rules
+    /// <summary>
+    /// True if a password is a platform's token. etcd's clients have no other place for one. A user's real password may
+    /// look like a JWT too, but not like one of a known issuer.
+    /// </summary>
+    public bool IsJwt(string user, string password) =>
+        Jwt.HasForm(password)
+        && Jwt.Read(password) is { } token
+        && permissions.Rules is { } rules
         && (rules.FindIssuerByUrl(token.Issuer) is not null || rules.FindUser(user) is not { HasPassword: true });
 
     /// <summary>Checks a name and a password. If the password is a JWT, that alone decides the user.</summary>
-    public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, Caller anonymous, CancellationToken cancellationToken)
+    public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(
+        string user,
+        string password,
+        Caller anonymous,
+        CancellationToken cancellationToken
+    )
     {
         if (IsJwt(user, password))
         {
@@ -51,13 +76,16 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         Problem? unsure = null;
         if (host.Replica is { } replica)
         {
-            unsure = OutcomeMapper.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
+            unsure = OutcomeMapper.BeforeWrite(
+                await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs)
+            );
         }
 
         AuthAccount? account = permissions.Rules?.FindUser(user);
         if (await passwords.CheckAsync(user, account, password, from, cancellationToken) is { } wrong)
         {
-            // A node that could not catch up cannot know that the password is wrong. Its error sends the client to another node.
+            // A node that could not catch up cannot know that the password is wrong. Its error sends the client to
+            // another node.
             return (anonymous with { Claimed = user }, unsure ?? wrong);
         }
 
@@ -66,16 +94,38 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     private long NowMs => host.LeaderTimeMs;
 
-    private static Caller CallerOf(AuthAccount? account, Caller anonymous) => account is null
-        ? anonymous
-        : anonymous with { Account = account.Number, Name = account.Name, SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
+    private static Caller CallerOf(AuthAccount? account, Caller anonymous) =>
+        account is null
+            ? anonymous
+            : anonymous with
+            {
+                Account = account.Number,
+                Name = account.Name,
+                SecretRevision = account.SecretRevision,
+                ExpiresMs = account.ExpiresMs,
+            };
 
     /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
-    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded, CancellationToken cancellationToken) =>
-        TryReadPair(encoded, out string user, out string password) ? LogInAsync(user, password, anonymous, cancellationToken)
-        : new((anonymous, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
+    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(
+        Caller anonymous,
+        string encoded,
+        CancellationToken cancellationToken
+    ) =>
+        TryReadPair(encoded, out string user, out string password)
+            ? LogInAsync(user, password, anonymous, cancellationToken)
+            : new(
+                (
+                    anonymous,
+                    new Problem(
+                        ProblemType.Unauthenticated,
+                        "The header Authorization does not have the form of 'Basic'."
+                    )
+                )
+            );
 
-    /// <summary>Returns the user named in a client certificate, or <paramref name="anonymous"/> if there is no such user.</summary>
+    /// <summary>
+    /// Returns the user named in a client certificate, or <paramref name="anonymous"/> if there is no such user.
+    /// </summary>
     public Caller Identify(Caller anonymous, AuthView rules, X509Certificate2? certificate)
     {
         if (certificate is null)
@@ -87,17 +137,32 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         Caller caller = CallerOf(UserNamedIn(names, rules), anonymous);
 
         // A DNS name counts only while the user has no password, so a new password must end its requests.
-        return caller.IsAuthenticated && names.CommonName.Length > 0 ? caller with { SecretRevision = Credential.NoSecret } : caller;
+        return caller.IsAuthenticated && names.CommonName.Length > 0
+            ? caller with
+            {
+                SecretRevision = Credential.NoSecret,
+            }
+            : caller;
     }
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
-    /// <param name="extendsLogin">True to extend a login token's expiry to <c>--login-ttl</c> from now, as etcd does.</param>
+    /// <param name="extendsLogin">
+    /// True to extend a login token's expiry to <c>--login-ttl</c> from now, as etcd does.
+    /// </param>
     /// <param name="isStale">True for a stale read, which judges a login's expiry by this node's own state.</param>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(
-        Caller anonymous, AuthView? rules, string presented, bool extendsLogin, bool isStale = false)
+        Caller anonymous,
+        AuthView? rules,
+        string presented,
+        bool extendsLogin,
+        bool isStale = false
+    )
     {
         ReadOnlySpan<char> token = TokenIn(presented);
-        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || !IsValid(known.Caller, rules))
+        if (
+            !_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known)
+            || !IsValid(known.Caller, rules)
+        )
         {
             return FindAsync(anonymous, token.ToString(), extendsLogin, isStale);
         }
@@ -110,7 +175,10 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         return new((known.Caller with { From = anonymous.From, Connection = anonymous.Connection }, null));
     }
 
-    /// <summary>Extends a login token's expiry to <c>--login-ttl</c> from now. Does nothing if the token is not valid on this node.</summary>
+    /// <summary>
+    /// Extends a login token's expiry to <c>--login-ttl</c> from now. Does nothing if the token is not valid on this
+    /// node.
+    /// </summary>
     public async ValueTask ExtendLoginAsync(string presented)
     {
         if (IsValid(Find(TokenHash.Of(TokenIn(presented).ToString())), permissions.Rules))
@@ -120,39 +188,60 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     }
 
     private static ReadOnlySpan<char> TokenIn(string presented) =>
-        (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();
+        (
+            presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase)
+                ? presented.AsSpan(Bearer.Length)
+                : presented
+        ).Trim();
 
-    /// <summary>Extends a login token's lifetime in the background. The new lifetime is 1/8 longer than the login TTL, so that most later requests need not
-    /// write another extension to the Raft log.</summary>
+    /// <summary>
+    /// Extends a login token's lifetime in the background. The new lifetime is 1/8 longer than the login TTL, so that
+    /// most later requests need not write another extension to the Raft log.
+    /// </summary>
     private void Extend(ValidatedToken known)
     {
         long nowMs = NowMs;
         long extendedMs = Volatile.Read(ref known.ExtendedMs);
         long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
-        if (extendedMs < nowMs + settings.LoginMs && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs)
+        if (
+            extendedMs < nowMs + settings.LoginMs
+            && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs
+        )
         {
             host.Supervisor.Start(Job.Request, ProposeAsync, _ => Volatile.Write(ref known.ExtendedMs, extendedMs));
         }
 
         async Task ProposeAsync()
         {
-            LoginCommand command = LoginCommand.Extend(new LoginSession(known.Caller.Login, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
+            LoginCommand command = LoginCommand.Extend(
+                new LoginSession(known.Caller.Login, known.Caller.Account, known.Caller.SecretRevision, expiresMs)
+            );
             ReadOnlyMemory<byte> acting = GuardedCommand.Encode(Credential.Cluster, command.Encode());
-            if ((await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
+            if (
+                (await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty
+                != WriteCertainty.Applied
+            )
             {
                 Volatile.Write(ref known.ExtendedMs, extendedMs);
             }
         }
     }
 
-    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller anonymous, string token, bool extendsLogin, bool isStale)
+    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(
+        Caller anonymous,
+        string token,
+        bool extendsLogin,
+        bool isStale
+    )
     {
         if (host.Replica is null)
         {
             return (anonymous, null);
         }
 
-        (Caller caller, Problem? problem) = await (Jwt.HasForm(token) ? VerifyJwtAsync(token, anonymous) : LookUpAsync(token, isStale));
+        (Caller caller, Problem? problem) = await (
+            Jwt.HasForm(token) ? VerifyJwtAsync(token, anonymous) : LookUpAsync(token, isStale)
+        );
         AuthView? rules = permissions.Rules;
         if (!IsValid(caller, rules))
         {
@@ -161,7 +250,8 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
                 return (anonymous, problem ?? Authorizer.LoginEnded());
             }
 
-            // Without authentication, a token is ignored. But a node that has not caught up since its start may not know that authentication is on.
+            // Without authentication, a token is ignored. But a node that has not caught up since its start may not
+            // know that authentication is on.
             bool isUnsure = problem is { IsTokenInvalid: false };
             return (anonymous, isUnsure ? permissions.CheckCaughtUp() : null);
         }
@@ -186,8 +276,10 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         return (verified?.Caller ?? anonymous, problem);
     }
 
-    /// <summary>Finds one of the cluster's own tokens. Catches up before refusing a token that may have just been created, or a login that may have just been
-    /// extended.</summary>
+    /// <summary>
+    /// Finds one of the cluster's own tokens. Catches up before refusing a token that may have just been created, or a
+    /// login that may have just been extended.
+    /// </summary>
     /// <returns>The caller, and an error if this node could not catch up.</returns>
     private async ValueTask<(Caller Caller, Problem? Problem)> LookUpAsync(string token, bool isStale)
     {
@@ -199,7 +291,9 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
             return (caller, null);
         }
 
-        RefusalReason refusal = await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs);
+        RefusalReason refusal = await host.StartedReplica.ConfirmReadAsync(
+            host.Clock.NowMs + settings.RequestTimeoutMs
+        );
         return (Find(hash), OutcomeMapper.BeforeWrite(refusal));
     }
 
@@ -219,29 +313,44 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     private static bool TryReadPair(string encoded, out string user, out string password)
     {
         byte[] bytes = new byte[encoded.Length];
-        string pair = Convert.TryFromBase64String(encoded.Trim(), bytes, out int length) ? Encoding.UTF8.GetString(bytes, 0, length) : "";
+        string pair = Convert.TryFromBase64String(encoded.Trim(), bytes, out int length)
+            ? Encoding.UTF8.GetString(bytes, 0, length)
+            : "";
         int colon = pair.IndexOf(':');
         (user, password) = colon < 0 ? ("", "") : (pair[..colon], pair[(colon + 1)..]);
         return colon >= 0;
     }
 
-    /// <summary>The caller to whom a token was issued, even if it has ended since; anonymous if the token is unknown.</summary>
+    /// <summary>
+    /// The caller to whom a token was issued, even if it has ended since; anonymous if the token is unknown.
+    /// </summary>
     private Caller Find(TokenHash hash)
     {
         if (host.Replica?.View is { } view && view.Table<LoginsView>().TryFind(hash.Value, out LoginSession login))
         {
             string? name = view.Table<AuthView>().Find(login.Account)?.Name;
-            return new Caller(login.Account, name) { SecretRevision = login.SecretRevision, ExpiresMs = login.ExpiresMs, Login = login.Hash };
+            return new Caller(login.Account, name)
+            {
+                SecretRevision = login.SecretRevision,
+                ExpiresMs = login.ExpiresMs,
+                Login = login.Hash,
+            };
         }
 
         return CallerOf(permissions.Rules?.FindTokenByHash(hash.ToString()), anonymous: default);
     }
 
-    private bool IsValid(in Caller caller, AuthView? rules) => rules?.IsValid(caller.CredentialOn(host.Replica?.View), NowMs) == true;
+    private bool IsValid(in Caller caller, AuthView? rules) =>
+        rules?.IsValid(caller.CredentialOn(host.Replica?.View), NowMs) == true;
 
-    /// <summary>The user with the common name. Without a common name, the first DNS name that belongs to a user without a password.</summary>
-    /// <remarks>A CA that issues certificates to services may give one the DNS name <c>admin</c>, which must not make it the person of that name. A wildcard
-    /// is not expanded, so it cannot choose among users.</remarks>
+    /// <summary>
+    /// The user with the common name. Without a common name, the first DNS name that belongs to a user without a
+    /// password.
+    /// </summary>
+    /// <remarks>
+    /// A CA that issues certificates to services may give one the DNS name <c>admin</c>, which must not make it the
+    /// person of that name. A wildcard is not expanded, so it cannot choose among users.
+    /// </remarks>
     private static AuthAccount? UserNamedIn(CertificateNames names, AuthView rules)
     {
         if (names.CommonName.Length > 0)
@@ -254,14 +363,18 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     private static CertificateNames NamesIn(X509Certificate2 certificate)
     {
-        string? commonName = certificate.SubjectName.EnumerateRelativeDistinguishedNames()
-            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue();
+        string? commonName = certificate
+            .SubjectName.EnumerateRelativeDistinguishedNames()
+            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)
+            ?.GetSingleElementValue();
         if (!string.IsNullOrEmpty(commonName))
         {
             return new CertificateNames(commonName, []);
         }
 
-        IEnumerable<string> dnsNames = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().SelectMany(names => names.EnumerateDnsNames());
+        IEnumerable<string> dnsNames = certificate
+            .Extensions.OfType<X509SubjectAlternativeNameExtension>()
+            .SelectMany(names => names.EnumerateDnsNames());
         return new CertificateNames("", [.. dnsNames]);
     }
 
@@ -272,7 +385,10 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     /// <summary>A token that was valid when it was first presented.</summary>
     private sealed record ValidatedToken(Caller Caller)
     {
-        /// <summary>When the token expires, counting any extensions that this node has proposed. Only a user's login is extended.</summary>
+        /// <summary>
+        /// When the token expires, counting any extensions that this node has proposed. Only a user's login is
+        /// extended.
+        /// </summary>
         public long ExtendedMs;
     }
 }

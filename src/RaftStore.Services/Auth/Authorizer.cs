@@ -3,8 +3,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Authorizes requests before their handlers run. Key permissions are checked later: <see cref="KvView"/> checks them for reads, and the state machine
-/// checks them for writes.</summary>
+/// <summary>
+/// Authorizes requests before their handlers run. Key permissions are checked later: <see cref="KvView"/> checks them
+/// for reads, and the state machine checks them for writes.
+/// </summary>
 internal sealed class Authorizer(ReplicaHost host)
 {
     /// <summary>How long <see cref="TryCatchUpAsync"/> waits, in milliseconds.</summary>
@@ -15,8 +17,10 @@ internal sealed class Authorizer(ReplicaHost host)
     private AuthView? _rules;
     private bool _hasCaughtUp;
 
-    /// <summary>The newest auth rules that this node knows; null until the node has loaded its first state. While a snapshot loads, the previous rules are
-    /// returned.</summary>
+    /// <summary>
+    /// The newest auth rules that this node knows; null until the node has loaded its first state. While a snapshot
+    /// loads, the previous rules are returned.
+    /// </summary>
     public AuthView? Rules
     {
         get
@@ -45,12 +49,21 @@ internal sealed class Authorizer(ReplicaHost host)
         }
     }
 
-    /// <summary>Completes when an authenticated caller's permissions no longer meet a condition on this node, or when the wait is cancelled. It also
-    /// completes if the check itself fails, so that no stream outlives it.</summary>
-    public Task WhenDeniedAsync(Caller caller, Func<AccountPermissions, bool> isAllowed, CancellationToken cancellationToken) =>
-        host.Supervisor.RunAsync(Job.AccessCheck, () => WaitUntilDeniedAsync(caller, isAllowed, cancellationToken));
+    /// <summary>
+    /// Completes when an authenticated caller's permissions no longer meet a condition on this node, or when the wait
+    /// is cancelled. It also completes if the check itself fails, so that no stream outlives it.
+    /// </summary>
+    public Task WhenDeniedAsync(
+        Caller caller,
+        Func<AccountPermissions, bool> isAllowed,
+        CancellationToken cancellationToken
+    ) => host.Supervisor.RunAsync(Job.AccessCheck, () => WaitUntilDeniedAsync(caller, isAllowed, cancellationToken));
 
-    private async Task WaitUntilDeniedAsync(Caller caller, Func<AccountPermissions, bool> isAllowed, CancellationToken cancellationToken)
+    private async Task WaitUntilDeniedAsync(
+        Caller caller,
+        Func<AccountPermissions, bool> isAllowed,
+        CancellationToken cancellationToken
+    )
     {
         while (!cancellationToken.IsCancellationRequested)
         {
@@ -62,7 +75,9 @@ internal sealed class Authorizer(ReplicaHost host)
                 return;
             }
 
-            TimeSpan timeout = TimeSpan.FromMilliseconds(leftMs > 0 ? Math.Min(leftMs, int.MaxValue) : Timeout.Infinite);
+            TimeSpan timeout = TimeSpan.FromMilliseconds(
+                leftMs > 0 ? Math.Min(leftMs, int.MaxValue) : Timeout.Infinite
+            );
             await change.WaitAsync(timeout, host.Time, cancellationToken).SuppressThrowing();
             if (change.IsCompleted && !await change)
             {
@@ -75,26 +90,39 @@ internal sealed class Authorizer(ReplicaHost host)
     /// <summary>Catches up with the leader for a request that must also be served without a quorum.</summary>
     /// <returns>False if this node has only its own state to go by.</returns>
     public async ValueTask<bool> TryCatchUpAsync() =>
-        !host.StartedReplica.Status.IsLeaderless && await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + CatchUpTimeoutMs) == RefusalReason.None;
+        !host.StartedReplica.Status.IsLeaderless
+        && await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + CatchUpTimeoutMs) == RefusalReason.None;
 
-    /// <summary>Checks a call against the cluster's newest auth rules. Call this method before any change for which the state machine performs no permission
-    /// check.</summary>
+    /// <summary>
+    /// Checks a call against the cluster's newest auth rules. Call this method before any change for which the state
+    /// machine performs no permission check.
+    /// </summary>
     public async ValueTask<Problem?> CheckNewestAsync(ServiceCallContext call, long deadlineMs) =>
         OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
-    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. Authentication may have been enabled while the node was down.
-    /// If a restarted node's own state says that authentication is disabled, the node must catch up before it serves stale reads. A node without a leader need
-    /// not catch up if it has no users or tokens, because its data was never protected.</summary>
+    /// <summary>
+    /// Checks that this node's auth rules are recent enough to authorize a stale read. Authentication may have been
+    /// enabled while the node was down. If a restarted node's own state says that authentication is disabled, the node
+    /// must catch up before it serves stale reads. A node without a leader need not catch up if it has no users or
+    /// tokens, because its data was never protected.
+    /// </summary>
     /// <returns>Null if this node's auth rules are recent enough; otherwise the error.</returns>
     public Problem? CheckCaughtUp()
     {
         _hasCaughtUp = _hasCaughtUp || host.Replica is { Status.FreshAsOfMs: >= 0 } or { Counters.ConfirmedReads: > 0 };
-        return _hasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true } ? null : new Problem(ProblemType.NotCaughtUp,
-            "This node has had no contact with the others since it started, so it does not know who may read. Ask another node, or try again.");
+        return _hasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true }
+            ? null
+            : new Problem(
+                ProblemType.NotCaughtUp,
+                "This node has had no contact with the others since it started, so it does not know who may read. Ask another node, or try again."
+            );
     }
 
     /// <summary>Checks a call.</summary>
-    /// <param name="rules">The users and roles. The auth rules are null until the node has loaded its data, and null rules allow every call.</param>
+    /// <param name="rules">
+    /// The users and roles. The auth rules are null until the node has loaded its data, and null rules allow every
+    /// call.
+    /// </param>
     public Problem? Check(in ServiceCallContext call, AuthView? rules)
     {
         if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })
@@ -108,17 +136,27 @@ internal sealed class Authorizer(ReplicaHost host)
             return call.Caller.IsAuthenticated ? LoginEnded() : Refuse(isAuthenticated: false);
         }
 
-        AdminPermissions missing = (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All) & ~granted.Admin;
-        return missing == AdminPermissions.None || call.Permission.HasFlag(RequiredPermission.OrSelf) ? null
-            : new Problem(ProblemType.Forbidden, $"This needs the permission '{missing.ToString().ToLowerInvariant()}', which you do not have.");
+        AdminPermissions missing =
+            (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All) & ~granted.Admin;
+        return missing == AdminPermissions.None || call.Permission.HasFlag(RequiredPermission.OrSelf)
+            ? null
+            : new Problem(
+                ProblemType.Forbidden,
+                $"This needs the permission '{missing.ToString().ToLowerInvariant()}', which you do not have."
+            );
     }
 
     /// <inheritdoc cref="OutcomeMapper.Denied"/>
     public static Problem Refuse(bool isAuthenticated) => OutcomeMapper.Denied(isAuthenticated);
 
-    /// <summary>The error for a caller whose credentials are no longer valid. On this error, etcd's clients log in again.</summary>
-    public static Problem LoginEnded()
-        => new(ProblemType.Unauthenticated, "The token is unknown or has expired. Log in again, or ask for a new one.") { IsTokenInvalid = true };
+    /// <summary>
+    /// The error for a caller whose credentials are no longer valid. On this error, etcd's clients log in again.
+    /// </summary>
+    public static Problem LoginEnded() =>
+        new(ProblemType.Unauthenticated, "The token is unknown or has expired. Log in again, or ask for a new one.")
+        {
+            IsTokenInvalid = true,
+        };
 
     private bool IsAloneWithoutAccounts() => host.IsCutOff && Rules?.Accounts.Any() == false;
 

@@ -8,11 +8,16 @@ namespace RaftStore.Services.Auth;
 /// <summary>The sender of a request.</summary>
 /// <param name="Account">The account's number; 0 for an unauthenticated caller.</param>
 /// <param name="Name">The account's name.</param>
-/// <param name="From">The connection's remote address. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write anything there.</param>
+/// <param name="From">
+/// The connection's remote address. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write
+/// anything there.
+/// </param>
 internal readonly record struct Caller(long Account, string? Name, IPAddress? From = null)
 {
-    /// <summary>A hash of the caller's address and port. The hash decides which queues hold the connection's requests. The hash has a random seed per process,
-    /// so a client cannot deliberately collide with another connection.</summary>
+    /// <summary>
+    /// A hash of the caller's address and port. The hash decides which queues hold the connection's requests. The hash
+    /// has a random seed per process, so a client cannot deliberately collide with another connection.
+    /// </summary>
     public int Connection { get; init; }
 
     /// <inheritdoc cref="Credential.SecretRevision"/>
@@ -21,7 +26,9 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The caller for requests that a node makes on behalf of the cluster, not of a client.</summary>
     public static readonly Caller Cluster = new(AuthAccount.ClusterNumber, "cluster");
 
-    /// <summary>The expiry of the caller's token or login when the request began; see <see cref="CredentialOn"/>.</summary>
+    /// <summary>
+    /// The expiry of the caller's token or login when the request began; see <see cref="CredentialOn"/>.
+    /// </summary>
     public long ExpiresMs { get; init; }
 
     /// <summary>The hash of the caller's login token; 0 if the caller has no login.</summary>
@@ -33,15 +40,19 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The user name from a failed login; otherwise null.</summary>
     public string? Claimed { get; init; }
 
-    /// <summary>Why authentication failed, or null. A handler sees an authentication error here only if its endpoint accepts unauthenticated
-    /// requests.</summary>
+    /// <summary>
+    /// Why authentication failed, or null. A handler sees an authentication error here only if its endpoint accepts
+    /// unauthenticated requests.
+    /// </summary>
     public Problem? Refusal { get; init; }
 
     /// <summary>True if the caller is authenticated.</summary>
     public bool IsAuthenticated => Account != 0;
 
-    /// <summary>The caller's credential. Since the request began, a login may have been extended or evicted, and a JWT may have become another
-    /// user's.</summary>
+    /// <summary>
+    /// The caller's credential. Since the request began, a login may have been extended or evicted, and a JWT may have
+    /// become another user's.
+    /// </summary>
     /// <param name="view">The node's latest state; null while it loads a snapshot.</param>
     public Credential CredentialOn(KvView? view)
     {
@@ -57,13 +68,19 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
             expiresMs = LongAgoMs;
         }
 
-        return new Credential(Account, SecretRevision, expiresMs) { IssuerKey = Jwt?.Key ?? 0, IssuerRule = Jwt?.Rule ?? 0 };
+        return new Credential(Account, SecretRevision, expiresMs)
+        {
+            IssuerKey = Jwt?.Key ?? 0,
+            IssuerRule = Jwt?.Rule ?? 0,
+        };
     }
 
     /// <summary>What the caller may do at this moment.</summary>
     /// <param name="rules">Null until the node has loaded its data, which allows everything.</param>
     public AccountPermissions PermissionsBy(AuthView? rules, ReplicaHost host) =>
-        rules is { IsEnabled: true } ? rules.PermissionsOf(CredentialOn(host.Replica?.View), host.LeaderTimeMs) : AccountPermissions.All;
+        rules is { IsEnabled: true }
+            ? rules.PermissionsOf(CredentialOn(host.Replica?.View), host.LeaderTimeMs)
+            : AccountPermissions.All;
 }
 
 /// <summary>What is kept of a JWT after it was verified.</summary>
@@ -76,7 +93,9 @@ internal sealed record JwtIdentity(string Issuer, string? Subject, JsonElement C
     /// <summary>The last revision of the rules at which the claims have led to the token's user.</summary>
     private long _matchedRevision = -1;
 
-    /// <summary>False once the first matching rule no longer names the user for whom the token was verified. Thread-safe.</summary>
+    /// <summary>
+    /// False once the first matching rule no longer names the user for whom the token was verified. Thread-safe.
+    /// </summary>
     public bool IsStillOf(string? user, AuthView rules)
     {
         if (Volatile.Read(ref _matchedRevision) == rules.Revision)

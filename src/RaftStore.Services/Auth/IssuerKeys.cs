@@ -7,26 +7,49 @@ using AsyncExclusiveLock = DotNext.Threading.AsyncExclusiveLock;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Keeps the replicated copy of each issuer's keys up to date (ADR 56). The leader asks regularly, so that a withdrawn key stops. Any node asks when
-/// it sees a signature that it cannot verify, so that a new key works with its first token. Only a change is written to the log. Thread-safe.</summary>
-internal sealed partial class IssuerKeys(ReplicaHost host, Authorizer permissions, IIssuerTransport transport, ServerSettings settings, ILogger<IssuerKeys> log)
+/// <summary>
+/// Keeps the replicated copy of each issuer's keys up to date (ADR 56). The leader asks regularly, so that a withdrawn
+/// key stops. Any node asks when it sees a signature that it cannot verify, so that a new key works with its first
+/// token. Only a change is written to the log. Thread-safe.
+/// </summary>
+internal sealed partial class IssuerKeys(
+    ReplicaHost host,
+    Authorizer permissions,
+    IIssuerTransport transport,
+    ServerSettings settings,
+    ILogger<IssuerKeys> log
+)
 {
-    /// <summary>How often the leader asks, in milliseconds. A withdrawn key works for at most about this long.</summary>
+    /// <summary>
+    /// How often the leader asks, in milliseconds. A withdrawn key works for at most about this long.
+    /// </summary>
     public const int RefreshMs = 60_000;
 
-    /// <summary>The least time between two fetches for tokens, in milliseconds. So forged tokens cannot flood an issuer, nor keep its next key out.</summary>
+    /// <summary>
+    /// The least time between two fetches for tokens, in milliseconds. So forged tokens cannot flood an issuer, nor
+    /// keep its next key out.
+    /// </summary>
     public const int SearchMs = 1000;
 
-    private static readonly Problem NotStored = new(ProblemType.NotReady, "The issuer's new keys could not be stored. Try again.");
+    private static readonly Problem NotStored = new(
+        ProblemType.NotReady,
+        "The issuer's new keys could not be stored. Try again."
+    );
 
     private readonly ConcurrentDictionary<string, FetchState> _states = new(StringComparer.Ordinal);
 
-    /// <summary>Why this node's last attempts have failed, a sentence for each issuer. A follower does not retry, so its failures expire.</summary>
-    public IEnumerable<string> Failures => (permissions.Rules?.Issuers ?? []).Select(issuer => FailureOf(issuer.Name)).OfType<string>();
+    /// <summary>
+    /// Why this node's last attempts have failed, a sentence for each issuer. A follower does not retry, so its
+    /// failures expire.
+    /// </summary>
+    public IEnumerable<string> Failures =>
+        (permissions.Rules?.Issuers ?? []).Select(issuer => FailureOf(issuer.Name)).OfType<string>();
 
     /// <inheritdoc cref="Failures"/>
     public string? FailureOf(string issuer) =>
-        _states.GetValueOrDefault(issuer)?.Failure is { } failure && host.Clock.NowMs - failure.TimeMs < 2 * RefreshMs ? failure.Message : null;
+        _states.GetValueOrDefault(issuer)?.Failure is { } failure && host.Clock.NowMs - failure.TimeMs < 2 * RefreshMs
+            ? failure.Message
+            : null;
 
     /// <summary>Refreshes all issuers whenever this node leads. Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
@@ -54,7 +77,8 @@ internal sealed partial class IssuerKeys(ReplicaHost host, Authorizer permission
     [LoggerMessage(1153, LogLevel.Warning, "{Failure}")]
     private static partial void LogFailed(ILogger logger, string failure);
 
-    private FetchState StateOf(string issuer) => _states.GetOrAdd(issuer, _ => new FetchState(new AsyncExclusiveLock()));
+    private FetchState StateOf(string issuer) =>
+        _states.GetOrAdd(issuer, _ => new FetchState(new AsyncExclusiveLock()));
 
     /// <summary>Waits for a fetch that begins after this call. All who wait share it.</summary>
     /// <param name="pauseMs">How long after the previous fetch this one may begin.</param>
@@ -107,8 +131,14 @@ internal sealed partial class IssuerKeys(ReplicaHost host, Authorizer permission
 
             AuthChange change = new(rules.Revision, rules.IsEnabled) { Puts = [fetched] };
             long deadlineMs = host.Clock.NowMs + settings.RequestTimeoutMs;
-            WriteOutcome outcome = await host.StartedReplica.WriteAsync(GuardedCommand.Encode(Credential.Cluster, change.Encode()), deadlineMs);
-            if (outcome.Certainty != WriteCertainty.Applied || await host.StartedReplica.ConfirmReadAsync(deadlineMs) != RefusalReason.None)
+            WriteOutcome outcome = await host.StartedReplica.WriteAsync(
+                GuardedCommand.Encode(Credential.Cluster, change.Encode()),
+                deadlineMs
+            );
+            if (
+                outcome.Certainty != WriteCertainty.Applied
+                || await host.StartedReplica.ConfirmReadAsync(deadlineMs) != RefusalReason.None
+            )
             {
                 return NotStored;
             }
@@ -130,7 +160,12 @@ internal sealed partial class IssuerKeys(ReplicaHost host, Authorizer permission
         try
         {
             AuthIssuer fetched = await Discovery.FetchAsync(transport, issuer);
-            Report(state, fetched.Keys.Count > 0 ? null : $"The issuer {issuer.Name} publishes no key for RS, PS or ES algorithms.");
+            Report(
+                state,
+                fetched.Keys.Count > 0
+                    ? null
+                    : $"The issuer {issuer.Name} publishes no key for RS, PS or ES algorithms."
+            );
             return fetched;
         }
         catch (Exception failure)

@@ -14,14 +14,23 @@ namespace RaftStore.Services.Auth;
 internal sealed record VerifiedJwt(Jwt Token, AuthIssuer Issuer, Caller Caller);
 
 /// <summary>Checks JSON Web Tokens against the cluster's issuers, by the leader's time (ADR 56). Thread-safe.</summary>
-internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissions, IssuerKeys keys, ServerSettings settings, ILogger<JwtVerifier> log)
-    : IDisposable
+internal sealed partial class JwtVerifier(
+    ReplicaHost host,
+    Authorizer permissions,
+    IssuerKeys keys,
+    ServerSettings settings,
+    ILogger<JwtVerifier> log
+) : IDisposable
 {
-    /// <summary>How far an issuer's clock may be ahead, in milliseconds. An expiry gets no such allowance: that would only lengthen every token's
-    /// life.</summary>
+    /// <summary>
+    /// How far an issuer's clock may be ahead, in milliseconds. An expiry gets no such allowance: that would only
+    /// lengthen every token's life.
+    /// </summary>
     private const int MaxSkewMs = 60_000;
 
-    /// <summary>A signature takes up to a millisecond, and anybody can send one. So they may keep only one processor busy.</summary>
+    /// <summary>
+    /// A signature takes up to a millisecond, and anybody can send one. So they may keep only one processor busy.
+    /// </summary>
     private readonly AsyncExclusiveLock _signatures = new();
 
     private readonly ConcurrentDictionary<Check, LogThrottle> _warnings = new();
@@ -42,24 +51,42 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
     /// <inheritdoc/>
     public void Dispose() => _signatures.Dispose();
 
-    /// <summary>Checks a token. Before it refuses one, this node catches up with the leader, and looks for a new key. Use this method only after the node has
-    /// started.</summary>
-    /// <param name="isIdToken">True for the token of a person who signs on, whose audience is the dashboard. False for a bearer token.</param>
+    /// <summary>
+    /// Checks a token. Before it refuses one, this node catches up with the leader, and looks for a new key. Use this
+    /// method only after the node has started.
+    /// </summary>
+    /// <param name="isIdToken">
+    /// True for the token of a person who signs on, whose audience is the dashboard. False for a bearer token.
+    /// </param>
     /// <param name="from">Where the token comes from, for the log.</param>
-    /// <returns>The token, or an error. The error has <see cref="Problem.IsTokenInvalid"/>, unless this node cannot tell.</returns>
-    public async ValueTask<(VerifiedJwt? Verified, Problem? Problem)> VerifyAsync(string text, bool isIdToken, IPAddress? from)
+    /// <returns>
+    /// The token, or an error. The error has <see cref="Problem.IsTokenInvalid"/>, unless this node cannot tell.
+    /// </returns>
+    public async ValueTask<(VerifiedJwt? Verified, Problem? Problem)> VerifyAsync(
+        string text,
+        bool isIdToken,
+        IPAddress? from
+    )
     {
         // The caller may be on a thread that serves sockets.
         await Task.Yield();
         if (Jwt.Read(text) is not { } token)
         {
-            return (null, Refuse(new Verdict(Check.Format, $"it is not a signed JWT of at most {Jwt.MaxLength} characters"), from));
+            return (
+                null,
+                Refuse(new Verdict(Check.Format, $"it is not a signed JWT of at most {Jwt.MaxLength} characters"), from)
+            );
         }
 
         Verdict verdict = await JudgeAsync(token, isIdToken);
         if (MayBeOutOfDate(verdict))
         {
-            if (OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs)) is { } unsure)
+            if (
+                OutcomeMapper.BeforeWrite(
+                    await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs)
+                ) is
+                { } unsure
+            )
             {
                 return (null, unsure);
             }
@@ -75,13 +102,25 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
             }
 
             verdict = await JudgeAgainAsync(verdict, token, isIdToken);
-            if (verdict.Failed == Check.Signature && keys.FailureOf(issuer.Name) is not null && !issuer.Keys.Any(key => JwkSet.IdOf(key) == token.KeyId))
+            if (
+                verdict.Failed == Check.Signature
+                && keys.FailureOf(issuer.Name) is not null
+                && !issuer.Keys.Any(key => JwkSet.IdOf(key) == token.KeyId)
+            )
             {
-                return (null, new Problem(ProblemType.NotReady, $"The token's key is unknown, and the issuer {issuer.Name} cannot be asked for it now."));
+                return (
+                    null,
+                    new Problem(
+                        ProblemType.NotReady,
+                        $"The token's key is unknown, and the issuer {issuer.Name} cannot be asked for it now."
+                    )
+                );
             }
         }
 
-        return verdict.Failed is null ? (new VerifiedJwt(token, verdict.Issuer!, verdict.Caller), null) : (null, Refuse(verdict, from));
+        return verdict.Failed is null
+            ? (new VerifiedJwt(token, verdict.Issuer!, verdict.Caller), null)
+            : (null, Refuse(verdict, from));
     }
 
     private static string TimeOf(long unixMs) => $"{DateTimeOffset.FromUnixTimeMilliseconds(unixMs):u}";
@@ -90,12 +129,18 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
     {
         if (Jwt.FindRule(issuer, token.Claims) is not { } rule)
         {
-            return new Verdict(Check.Rule, $"no rule of the issuer {issuer.Name} matches the claims of {Quote(token.Subject)}. Add one with kvctl issuer map");
+            return new Verdict(
+                Check.Rule,
+                $"no rule of the issuer {issuer.Name} matches the claims of {Quote(token.Subject)}. Add one with kvctl issuer map"
+            );
         }
 
         if (rules.FindUser(rule.User) is not { } user)
         {
-            return new Verdict(Check.User, $"a rule of the issuer {issuer.Name} names the user {Quote(rule.User)}, which does not exist");
+            return new Verdict(
+                Check.User,
+                $"a rule of the issuer {issuer.Name} names the user {Quote(rule.User)}, which does not exist"
+            );
         }
 
         Caller caller = new(user.Number, user.Name)
@@ -107,20 +152,29 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
         return new Verdict(Failed: null) { Issuer = issuer, Caller = caller };
     }
 
-    [LoggerMessage(1151, LogLevel.Warning, "Refused a JWT from {Address} at the check '{Check}': {Reason}. {Held} more failed it since the last such line")]
+    [LoggerMessage(
+        1151,
+        LogLevel.Warning,
+        "Refused a JWT from {Address} at the check '{Check}': {Reason}. {Held} more failed it since the last such line"
+    )]
     private static partial void LogRefused(ILogger logger, IPAddress address, string check, string reason, int held);
 
-    /// <summary>A node may lack a new issuer, rule or user. One that has just started may even lack the leader's time.</summary>
-    private bool MayBeOutOfDate(Verdict verdict) => verdict.Failed switch
-    {
-        null or Check.Algorithm => false,
-        Check.Expiry => host.StartedReplica.Status.FreshAsOfMs < 0,
-        _ => true,
-    };
+    /// <summary>
+    /// A node may lack a new issuer, rule or user. One that has just started may even lack the leader's time.
+    /// </summary>
+    private bool MayBeOutOfDate(Verdict verdict) =>
+        verdict.Failed switch
+        {
+            null or Check.Algorithm => false,
+            Check.Expiry => host.StartedReplica.Status.FreshAsOfMs < 0,
+            _ => true,
+        };
 
     private ValueTask<Verdict> JudgeAgainAsync(Verdict verdict, Jwt token, bool isIdToken)
     {
-        bool hasSameKeys = verdict.Failed == Check.Signature && ReferenceEquals(permissions.Rules?.FindIssuer(verdict.Issuer!.Name), verdict.Issuer);
+        bool hasSameKeys =
+            verdict.Failed == Check.Signature
+            && ReferenceEquals(permissions.Rules?.FindIssuer(verdict.Issuer!.Name), verdict.Issuer);
         return hasSameKeys ? new(verdict) : JudgeAsync(token, isIdToken);
     }
 
@@ -128,7 +182,10 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
     {
         if (!JwkSet.Supports(token.Algorithm))
         {
-            return new Verdict(Check.Algorithm, $"its algorithm is {Quote(token.Algorithm)}, but only RS, PS and ES with 256, 384 or 512 bits are accepted");
+            return new Verdict(
+                Check.Algorithm,
+                $"its algorithm is {Quote(token.Algorithm)}, but only RS, PS and ES with 256, 384 or 512 bits are accepted"
+            );
         }
 
         if (JudgeTimes(token) is { } untimely)
@@ -138,17 +195,26 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
 
         if (permissions.Rules is not { } rules || rules.FindIssuerByUrl(token.Issuer) is not { } issuer)
         {
-            return new Verdict(Check.Issuer, $"its issuer {Quote(token.Issuer)} is not known. Add it with kvctl issuer add");
+            return new Verdict(
+                Check.Issuer,
+                $"its issuer {Quote(token.Issuer)} is not known. Add it with kvctl issuer add"
+            );
         }
 
         if (!token.Audiences.Intersect(isIdToken ? [issuer.ClientId] : issuer.Audiences).Any())
         {
-            return new Verdict(Check.Audience, $"its audience {Quote(string.Join(", ", token.Audiences))} is not accepted for the issuer {issuer.Name}");
+            return new Verdict(
+                Check.Audience,
+                $"its audience {Quote(string.Join(", ", token.Audiences))} is not accepted for the issuer {issuer.Name}"
+            );
         }
 
         if (await FindSignerAsync(issuer, token) is not { } key)
         {
-            return new Verdict(Check.Signature, $"its signature, with the key {Quote(token.KeyId)}, matches no key of the issuer {issuer.Name}")
+            return new Verdict(
+                Check.Signature,
+                $"its signature, with the key {Quote(token.KeyId)}, matches no key of the issuer {issuer.Name}"
+            )
             {
                 Issuer = issuer,
             };
@@ -167,7 +233,10 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
 
         if (expiresMs <= nowMs)
         {
-            return new Verdict(Check.Expiry, $"it expired at {TimeOf(expiresMs)}, and the cluster's time is {TimeOf(nowMs)}");
+            return new Verdict(
+                Check.Expiry,
+                $"it expired at {TimeOf(expiresMs)}, and the cluster's time is {TimeOf(nowMs)}"
+            );
         }
 
         foreach (string claim in (string[])["nbf", "iat"])
@@ -180,7 +249,10 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
 
             if (startMs > nowMs + MaxSkewMs)
             {
-                return new Verdict(Check.NotBefore, $"it is not valid before {TimeOf(startMs.Value)}, and the cluster's time is {TimeOf(nowMs)}");
+                return new Verdict(
+                    Check.NotBefore,
+                    $"it is not valid before {TimeOf(startMs.Value)}, and the cluster's time is {TimeOf(nowMs)}"
+                );
             }
         }
 
@@ -211,7 +283,10 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
             LogRefused(log, from ?? IPAddress.None, check, verdict.Reason, held);
         }
 
-        return new Problem(ProblemType.Unauthenticated, $"The token is refused: {verdict.Reason}.") { IsTokenInvalid = true };
+        return new Problem(ProblemType.Unauthenticated, $"The token is refused: {verdict.Reason}.")
+        {
+            IsTokenInvalid = true,
+        };
     }
 
     /// <param name="Failed">Null if the token has passed.</param>

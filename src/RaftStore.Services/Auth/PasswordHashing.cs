@@ -11,7 +11,9 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Hashes and checks passwords. Each hash takes about 0.1 s of CPU time, so only one hash is computed at a time.</summary>
+/// <summary>
+/// Hashes and checks passwords. Each hash takes about 0.1 s of CPU time, so only one hash is computed at a time.
+/// </summary>
 internal sealed partial class PasswordHashing : IDisposable
 {
     /// <summary>The maximum password length.</summary>
@@ -20,11 +22,15 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>The maximum number of different wrong passwords per minute for one user from one address.</summary>
     private const int MaxFailures = 10;
 
-    /// <summary>The maximum number of different wrong passwords per minute from one address, across all users.</summary>
+    /// <summary>
+    /// The maximum number of different wrong passwords per minute from one address, across all users.
+    /// </summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>The maximum number of queued password checks per address. At most this many addresses may have password checks in the queue. Addresses are
-    /// served round-robin.</summary>
+    /// <summary>
+    /// The maximum number of queued password checks per address. At most this many addresses may have password checks
+    /// in the queue. Addresses are served round-robin.
+    /// </summary>
     private const int MaxWaiting = 1000;
 
     private const int MaxRemembered = 10_000;
@@ -35,19 +41,38 @@ internal sealed partial class PasswordHashing : IDisposable
     private readonly ILogger _log;
     private readonly TimeProvider _time;
     private readonly LogThrottle _warnings = new(intervalMs: 1000);
-    private readonly ConcurrencyLimiter _hashing = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting });
-    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(MaxFailures);
-    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(MaxFailures);
+    private readonly ConcurrencyLimiter _hashing = new(
+        new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }
+    );
+    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _failures = Limiter<(
+        string User,
+        IPAddress From
+    )>(MaxFailures);
+    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _misses = Limiter<(
+        string User,
+        IPAddress From
+    )>(MaxFailures);
     private readonly LazyPartitionedLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(MaxAddressFailures);
-    private readonly LazyPartitionedLimiter<IPAddress> _hashingByAddress = new(
-        address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }));
+    private readonly LazyPartitionedLimiter<IPAddress> _hashingByAddress = new(address =>
+        RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions
+        {
+            PermitLimit = 1,
+            QueueLimit = MaxWaiting,
+        })
+    );
 
-    /// <summary>A cache of verified passwords, indexed by the account's stored hash. Without the cache, a client that sends its password with every request
-    /// would wait for hashing each time. The cache holds only keyed hashes of the passwords, and the hash key never leaves this process.</summary>
+    /// <summary>
+    /// A cache of verified passwords, indexed by the account's stored hash. Without the cache, a client that sends its
+    /// password with every request would wait for hashing each time. The cache holds only keyed hashes of the
+    /// passwords, and the hash key never leaves this process.
+    /// </summary>
     private readonly ConcurrentDictionary<string, UInt128> _verified = new(StringComparer.Ordinal);
 
-    /// <summary>The guesses that were found wrong; see <see cref="GuessOf"/>. Repeating one teaches an attacker nothing, so it is neither hashed nor counted
-    /// again. Otherwise a client with an old password would lock out all others at its address.</summary>
+    /// <summary>
+    /// The guesses that were found wrong; see <see cref="GuessOf"/>. Repeating one teaches an attacker nothing, so it
+    /// is neither hashed nor counted again. Otherwise a client with an old password would lock out all others at its
+    /// address.
+    /// </summary>
     private readonly ConcurrentDictionary<UInt128, bool> _wrong = new();
 
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
@@ -60,7 +85,9 @@ internal sealed partial class PasswordHashing : IDisposable
     {
         (_log, _time) = (log, time);
         _hasher = hasher ?? new PortablePasswordHasher();
-        _dummyHash = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
+        _dummyHash = new Lazy<string>(() =>
+            _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32)))
+        );
     }
 
     /// <inheritdoc/>
@@ -76,8 +103,17 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>Parses a base64-encoded bcrypt hash from a client of etcd's API.</summary>
     /// <returns>The hash, or an error if the text is not a valid hash.</returns>
     public static (string? Hash, Problem? Problem) ReadBcrypt(string base64) =>
-        Base64.IsValid(base64) && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash && Bcrypt.IsUsable(hash)
-            ? (hash, null) : (null, new Problem(ProblemType.InvalidRequest, $"hashedPassword must be a bcrypt hash of cost 4 to {Bcrypt.MaxCost}, in base64."));
+        Base64.IsValid(base64)
+        && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash
+        && Bcrypt.IsUsable(hash)
+            ? (hash, null)
+            : (
+                null,
+                new Problem(
+                    ProblemType.InvalidRequest,
+                    $"hashedPassword must be a bcrypt hash of cost 4 to {Bcrypt.MaxCost}, in base64."
+                )
+            );
 
     /// <summary>Hashes a new password.</summary>
     /// <returns>The hash, or an error.</returns>
@@ -95,8 +131,11 @@ internal sealed partial class PasswordHashing : IDisposable
         return turn.IsAcquired ? (_hasher.HashPassword("", password), null) : (null, TooBusy());
     }
 
-    /// <summary>True if the password was verified recently and is still current. The result is always false if the client's address has too many failed logins.
-    /// An attacker cannot use the password cache to bypass the limits on failed logins in <see cref="CheckAsync"/>.</summary>
+    /// <summary>
+    /// True if the password was verified recently and is still current. The result is always false if the client's
+    /// address has too many failed logins. An attacker cannot use the password cache to bypass the limits on failed
+    /// logins in <see cref="CheckAsync"/>.
+    /// </summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
@@ -112,18 +151,28 @@ internal sealed partial class PasswordHashing : IDisposable
         return isCorrect && mayMiss.IsAcquired && mayTry.IsAcquired;
     }
 
-    /// <summary>Checks a password. The check takes the same time if the user does not exist or has no password.</summary>
+    /// <summary>
+    /// Checks a password. The check takes the same time if the user does not exist or has no password.
+    /// </summary>
     /// <param name="account">The user; null if there is none with that name.</param>
     /// <param name="from">Where the request comes from.</param>
     /// <param name="cancellationToken">Takes the check out of the queue.</param>
     /// <returns>Null if the password is correct.</returns>
-    public async ValueTask<Problem?> CheckAsync(string user, AuthAccount? account, string password, IPAddress? from, CancellationToken cancellationToken)
+    public async ValueTask<Problem?> CheckAsync(
+        string user,
+        AuthAccount? account,
+        string password,
+        IPAddress? from,
+        CancellationToken cancellationToken
+    )
     {
         IPAddress address = from ?? IPAddress.None;
         try
         {
-            Problem? refused = AuthRecord.IsName(user) && password.Length <= MaxLength
-                ? await CheckInTurnAsync(user, account, password, address, cancellationToken) : Wrong();
+            Problem? refused =
+                AuthRecord.IsName(user) && password.Length <= MaxLength
+                    ? await CheckInTurnAsync(user, account, password, address, cancellationToken)
+                    : Wrong();
             if (refused is not null && _warnings.TryPass((long)_time.GetElapsedTime(0).TotalMilliseconds, out int held))
             {
                 // A name that belongs to no user may be a password that was typed into the wrong field.
@@ -140,7 +189,12 @@ internal sealed partial class PasswordHashing : IDisposable
     }
 
     private async ValueTask<Problem?> CheckInTurnAsync(
-        string user, AuthAccount? account, string password, IPAddress address, CancellationToken cancellationToken)
+        string user,
+        AuthAccount? account,
+        string password,
+        IPAddress address,
+        CancellationToken cancellationToken
+    )
     {
         // The failure limits are checked after the wait, so that queued guesses cannot bypass them.
         using RateLimitLease permit = await _hashingByAddress.AcquireAsync(address, cancellationToken);
@@ -156,17 +210,23 @@ internal sealed partial class PasswordHashing : IDisposable
             return MustWait($"There were {MaxFailures} wrong passwords in a minute.");
         }
 
-        // Remembers counts its misses. A plain lookup here would let an attacker guess for free, by cancelling each login that has to wait.
+        // Remembers counts its misses. A plain lookup here would let an attacker guess for free, by cancelling each
+        // login that has to wait.
         if (permit.IsAcquired && account is not null && Remembers(account, password, address))
         {
             return null;
         }
 
-        using RateLimitLease? turn = permit.IsAcquired ? await _hashing.AcquireAsync(permitCount: 1, cancellationToken) : null;
+        using RateLimitLease? turn = permit.IsAcquired
+            ? await _hashing.AcquireAsync(permitCount: 1, cancellationToken)
+            : null;
         return turn?.IsAcquired == true ? await VerifyAsync(user, account, password, address) : TooBusy();
     }
 
-    /// <summary>Hashes a password, unless an earlier login in the queue had the same one. The caller must hold <see cref="_hashing"/>.</summary>
+    /// <summary>
+    /// Hashes a password, unless an earlier login in the queue had the same one. The caller must hold
+    /// <see cref="_hashing"/>.
+    /// </summary>
     private async ValueTask<Problem?> VerifyAsync(string user, AuthAccount? account, string password, IPAddress address)
     {
         UInt128 guess = GuessOf(user, account, password);
@@ -175,7 +235,11 @@ internal sealed partial class PasswordHashing : IDisposable
             return Wrong();
         }
 
-        if (account is not null && _verified.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
+        if (
+            account is not null
+            && _verified.TryGetValue(account.Secret, out UInt128 right)
+            && right == DigestOf(password)
+        )
         {
             return null;
         }
@@ -184,7 +248,8 @@ internal sealed partial class PasswordHashing : IDisposable
         await Task.Yield();
         string hash = account is { HasPassword: true } ? account.Secret : _dummyHash.Value;
         bool isCorrect = account is { HasBcryptHash: true }
-            ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed;
+            ? BCrypt.Net.BCrypt.Verify(password, hash)
+            : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed;
         if (!isCorrect || account is null || password.Length == 0)
         {
             Remember(_wrong, guess, true);
@@ -209,20 +274,39 @@ internal sealed partial class PasswordHashing : IDisposable
     }
 
     private static LazyPartitionedLimiter<TKey> Limiter<TKey>(int maxFailures)
-        where TKey : notnull => new(key =>
-            RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions { PermitLimit = maxFailures, Window = Minute }));
+        where TKey : notnull =>
+        new(key =>
+            RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions
+            {
+                PermitLimit = maxFailures,
+                Window = Minute,
+            })
+        );
 
-    private static Problem TooBusy() => new(ProblemType.Overloaded, "Too many passwords are being checked. Try again, or log in once and use the token.");
+    private static Problem TooBusy() =>
+        new(
+            ProblemType.Overloaded,
+            "Too many passwords are being checked. Try again, or log in once and use the token."
+        );
 
     private static Problem Wrong() => new(ProblemType.Unauthenticated, "The user name or the password is wrong.");
 
-    [LoggerMessage(1150, LogLevel.Warning, "Refused a login as {User} from {Address}: {Reason} {Held} more were refused since the last such line")]
+    [LoggerMessage(
+        1150,
+        LogLevel.Warning,
+        "Refused a login as {User} from {Address}: {Reason} {Held} more were refused since the last such line"
+    )]
     private static partial void LogRefused(ILogger logger, string user, IPAddress address, string reason, int held);
 
-    /// <summary>Identifies a guess. It includes the user's stored hash, because a wrong password may become the right one.</summary>
-    private UInt128 GuessOf(string user, AuthAccount? account, string password) => DigestOf($"{user.Length} {user}{account?.Secret} {password}");
+    /// <summary>
+    /// Identifies a guess. It includes the user's stored hash, because a wrong password may become the right one.
+    /// </summary>
+    private UInt128 GuessOf(string user, AuthAccount? account, string password) =>
+        DigestOf($"{user.Length} {user}{account?.Secret} {password}");
 
-    private UInt128 DigestOf(string password) => new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes(password))).Value;
+    private UInt128 DigestOf(string password) =>
+        new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes(password))).Value;
 
-    private static Problem MustWait(string why) => new(ProblemType.RateLimited, why + " Wait for a minute.") { RetryAfterSeconds = 60 };
+    private static Problem MustWait(string why) =>
+        new(ProblemType.RateLimited, why + " Wait for a minute.") { RetryAfterSeconds = 60 };
 }

@@ -4,8 +4,10 @@ using Microsoft.Extensions.Options;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Hashes passwords with bcrypt, as etcd does, so that they survive a move to etcd. bcrypt reads only 72 bytes including a final zero, so longer
-/// passwords and those with a zero byte get PBKDF2.</summary>
+/// <summary>
+/// Hashes passwords with bcrypt, as etcd does, so that they survive a move to etcd. bcrypt reads only 72 bytes
+/// including a final zero, so longer passwords and those with a zero byte get PBKDF2.
+/// </summary>
 internal sealed class PortablePasswordHasher : IPasswordHasher<string>
 {
     /// <summary>etcd's default.</summary>
@@ -14,14 +16,23 @@ internal sealed class PortablePasswordHasher : IPasswordHasher<string>
     private const int MaxBcryptBytes = 71;
     private const int Iterations = 210_000;
 
-    private readonly PasswordHasher<string> _pbkdf2 = new(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
+    private readonly PasswordHasher<string> _pbkdf2 = new(
+        Options.Create(new PasswordHasherOptions { IterationCount = Iterations })
+    );
 
     /// <inheritdoc/>
-    public string HashPassword(string user, string password) => Encoding.UTF8.GetByteCount(password) <= MaxBcryptBytes && !password.Contains('\0')
-        ? BCrypt.Net.BCrypt.HashPassword(password, BcryptCost) : _pbkdf2.HashPassword(user, password);
+    public string HashPassword(string user, string password) =>
+        Encoding.UTF8.GetByteCount(password) <= MaxBcryptBytes && !password.Contains('\0')
+            ? BCrypt.Net.BCrypt.HashPassword(password, BcryptCost)
+            : _pbkdf2.HashPassword(user, password);
 
     /// <inheritdoc/>
-    public PasswordVerificationResult VerifyHashedPassword(string user, string hashedPassword, string providedPassword) =>
+    public PasswordVerificationResult VerifyHashedPassword(
+        string user,
+        string hashedPassword,
+        string providedPassword
+    ) =>
         !hashedPassword.StartsWith('$') ? _pbkdf2.VerifyHashedPassword(user, hashedPassword, providedPassword)
-        : BCrypt.Net.BCrypt.Verify(providedPassword, hashedPassword) ? PasswordVerificationResult.Success : PasswordVerificationResult.Failed;
+        : BCrypt.Net.BCrypt.Verify(providedPassword, hashedPassword) ? PasswordVerificationResult.Success
+        : PasswordVerificationResult.Failed;
 }

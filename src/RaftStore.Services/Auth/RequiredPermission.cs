@@ -28,11 +28,15 @@ internal enum RequiredPermission
     /// <summary>The caller must be authenticated, but needs no specific permission.</summary>
     Authenticated = 1 << 6,
 
-    /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. The permission for each key is checked later, when the
-    /// key is accessed.</summary>
+    /// <summary>
+    /// The caller must be authenticated, and be allowed to read or write the requested keys. The permission for each
+    /// key is checked later, when the key is accessed.
+    /// </summary>
     Keys = 1 << 7,
 
-    /// <summary>Add this flag to an admin permission to let users act on their own account without that permission. The handler must check that the account
-    /// belongs to the caller.</summary>
+    /// <summary>
+    /// Add this flag to an admin permission to let users act on their own account without that permission. The handler
+    /// must check that the account belongs to the caller.
+    /// </summary>
     OrSelf = 1 << 8,
 }

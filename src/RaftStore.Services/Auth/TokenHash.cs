@@ -5,7 +5,10 @@ using System.Text;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>The hash that the cluster stores instead of a token. A fast hash is enough, because tokens are long and random and cannot be guessed.</summary>
+/// <summary>
+/// The hash that the cluster stores instead of a token. A fast hash is enough, because tokens are long and random and
+/// cannot be guessed.
+/// </summary>
 /// <param name="digest">A hash of the token, of which only the first 16 bytes are used.</param>
 internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
 {

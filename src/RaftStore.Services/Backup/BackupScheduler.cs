@@ -5,28 +5,41 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Services.Backup;
 
-/// <summary>Decides when this node takes a backup, archives changes, prunes and audits, and reports failures. The scheduler exists only if
-/// <c>--backup-to</c> is set.</summary>
-/// <remarks>The scheduler reads the backup target to learn what is already backed up, so a restart or a leader change loses no progress. Normally the leader
-/// takes the backups and archives the changes. A follower takes over if the files in its own backup target show that a backup or an archive is overdue (ADR
-/// 30). All work runs on one dedicated thread, so a target that hangs blocks nothing else. The public members are thread-safe.</remarks>
+/// <summary>
+/// Decides when this node takes a backup, archives changes, prunes and audits, and reports failures. The scheduler
+/// exists only if <c>--backup-to</c> is set.
+/// </summary>
+/// <remarks>
+/// The scheduler reads the backup target to learn what is already backed up, so a restart or a leader change loses no
+/// progress. Normally the leader takes the backups and archives the changes. A follower takes over if the files in its
+/// own backup target show that a backup or an archive is overdue (ADR 30). All work runs on one dedicated thread, so a
+/// target that hangs blocks nothing else. The public members are thread-safe.
+/// </remarks>
 #pragma warning disable CA1001 // The thread may outlive the server if the target hangs, so only the thread disposes of anything.
 internal sealed class BackupScheduler
 #pragma warning restore CA1001
 {
     private const int MaxTickMs = 1000;
 
-    /// <summary>How much the audit reads per listing, on average. By default, this is at most 6 GB and 185,000 files a day.</summary>
+    /// <summary>
+    /// How much the audit reads per listing, on average. By default, this is at most 6 GB and 185,000 files a day.
+    /// </summary>
     private const int AuditBytes = 2 << 20;
 
-    /// <summary>Before a follower takes over an overdue full backup, it waits for the expected upload time multiplied by this factor.</summary>
+    /// <summary>
+    /// Before a follower takes over an overdue full backup, it waits for the expected upload time multiplied by this
+    /// factor.
+    /// </summary>
     private const int SlowestUpload = 10;
 
-    /// <summary>The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier, but a network file system may
-    /// block forever.</summary>
+    /// <summary>
+    /// The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier,
+    /// but a network file system may block forever.
+    /// </summary>
     private const int HangingMs = 60_000;
 
-    private const ConfigureAwaitOptions StayAndIgnoreTimeout = ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
+    private const ConfigureAwaitOptions StayAndIgnoreTimeout =
+        ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
 
     /// <summary>How long <see cref="DescribeAsync"/> waits for a new listing.</summary>
     private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(1);
@@ -40,7 +53,11 @@ internal sealed class BackupScheduler
     private readonly BackupArchive _archive;
     private readonly BackupWriter _writer;
     private readonly BlockingThread _thread;
-    private readonly BackupJob _list, _changes, _backup, _prune, _audit;
+    private readonly BackupJob _list,
+        _changes,
+        _backup,
+        _prune,
+        _audit;
     private readonly CancellationTokenSource _aborted = new();
     private readonly TaskCompletionSource _stopping = NewSignal();
     private TaskCompletionSource _wake = NewSignal();
@@ -57,21 +74,41 @@ internal sealed class BackupScheduler
     private ArchiveFile? _justVerified;
     private string? _loggedError;
 
-    // A follower waits for the leader to archive changes and to take backups. These fields record what the follower is waiting for, and since when.
+    // A follower waits for the leader to archive changes and to take backups. These fields record what the follower is
+    // waiting for, and since when.
     private (long Revision, long TablesIndex, long SinceMs) _expectedChanges;
     private (ArchiveFile? After, long SinceMs)? _expectedBackup;
     private long? _damagedSinceMs;
 
     /// <param name="thread">The thread to run on; null for a real one.</param>
     /// <param name="target">The target to use in place of <c>--backup-to</c>, or null.</param>
-    /// <exception cref="SettingsException">The backup target, the S3 endpoint or the encryption key file is not valid.</exception>
-    public BackupScheduler(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers, BlockingThread? thread = null, BackupTarget? target = null)
+    /// <exception cref="SettingsException">
+    /// The backup target, the S3 endpoint or the encryption key file is not valid.
+    /// </exception>
+    public BackupScheduler(
+        ReplicaHost host,
+        ServerSettings settings,
+        ILoggerFactory loggers,
+        BlockingThread? thread = null,
+        BackupTarget? target = null
+    )
     {
-        (_host, _settings, _log, _thread) = (host, settings, loggers.CreateLogger("RaftStore.Backup"), thread ?? BlockingThread.Real);
+        (_host, _settings, _log, _thread) = (
+            host,
+            settings,
+            loggers.CreateLogger("RaftStore.Backup"),
+            thread ?? BlockingThread.Real
+        );
         try
         {
-            _archive = target is not null ? new BackupArchive(target, settings.BackupTarget!, settings.BackupKeyFile)
-                : new BackupArchive(settings.BackupTarget!, settings.BackupS3Endpoint, settings.BackupKeyFile, _aborted.Token);
+            _archive = target is not null
+                ? new BackupArchive(target, settings.BackupTarget!, settings.BackupKeyFile)
+                : new BackupArchive(
+                    settings.BackupTarget!,
+                    settings.BackupS3Endpoint,
+                    settings.BackupKeyFile,
+                    _aborted.Token
+                );
         }
         catch (BackupException invalid)
         {
@@ -90,16 +127,28 @@ internal sealed class BackupScheduler
     public long ArchivedRevision => _writer.ArchivedRevision;
 
     /// <summary>Why backups are failing; null while they work.</summary>
-    public string? Error => _isWorking && _writer.SilentMs > HangingMs ? $"{_archive.Location} does not respond"
-        : _list.Error ?? _backup.Error ?? _changes.Error ?? _prune.Error ?? _audit.Error
-        ?? (_writer.Damage is { } damage ? $"{damage} in {_archive.Location}; the cluster is repairing that"
-        : _writer.CanArchive || ArchivedRevision == 0 ? null
-        : !_writer.NeedsBackup ? "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does"
-        : $"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup");
+    public string? Error =>
+        _isWorking && _writer.SilentMs > HangingMs
+            ? $"{_archive.Location} does not respond"
+            : _list.Error
+                ?? _backup.Error
+                ?? _changes.Error
+                ?? _prune.Error
+                ?? _audit.Error
+                ?? (
+                    _writer.Damage is { } damage ? $"{damage} in {_archive.Location}; the cluster is repairing that"
+                    : _writer.CanArchive || ArchivedRevision == 0 ? null
+                    : !_writer.NeedsBackup
+                        ? "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does"
+                    : $"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"
+                );
 
-    /// <summary>When the newest verified backup was taken. Backups with a future timestamp are ignored, so that a wrong clock cannot postpone the next
-    /// backup.</summary>
-    public DateTime? LastSuccess => _writer.Backups.Select(backup => (DateTime?)backup.Time).Where(time => time < Now.AddMinutes(1)).Max();
+    /// <summary>
+    /// When the newest verified backup was taken. Backups with a future timestamp are ignored, so that a wrong clock
+    /// cannot postpone the next backup.
+    /// </summary>
+    public DateTime? LastSuccess =>
+        _writer.Backups.Select(backup => (DateTime?)backup.Time).Where(time => time < Now.AddMinutes(1)).Max();
 
     private long NowMs => _host.Clock.NowMs;
 
@@ -107,30 +156,60 @@ internal sealed class BackupScheduler
 
     private bool IsStopping => _stopping.Task.IsCompleted;
 
-    /// <summary>True if this node audits and repairs the target without waiting for another. A follower does so if it has a target of its own.</summary>
+    /// <summary>
+    /// True if this node audits and repairs the target without waiting for another. A follower does so if it has a
+    /// target of its own.
+    /// </summary>
     private bool IsResponsible => _isLeader || _writer.WroteLast;
 
     private bool IsRepairDue => IsResponsible || NowMs >= _damagedSinceMs + GraceMs;
 
     /// <summary>The backup status as of the last time the target was listed.</summary>
-    private BackupStatus Status => new(_archive.Location, _settings.BackupIntervalMs, LastSuccess, Error, ArchivedRevision == 0 ? null : ArchivedRevision)
-    {
-        Backups = [.. _writer.Backups.Reverse().Select(backup => new BackupInfo(backup.Name, backup.Time, backup.Revision, backup.Bytes))],
-    };
+    private BackupStatus Status =>
+        new(
+            _archive.Location,
+            _settings.BackupIntervalMs,
+            LastSuccess,
+            Error,
+            ArchivedRevision == 0 ? null : ArchivedRevision
+        )
+        {
+            Backups =
+            [
+                .. _writer
+                    .Backups.Reverse()
+                    .Select(backup => new BackupInfo(backup.Name, backup.Time, backup.Revision, backup.Bytes)),
+            ],
+        };
 
     /// <summary>How often the scheduler lists the files in the backup target.</summary>
     public int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
 
-    /// <summary>How long a follower waits for the leader to do overdue backup work before doing the work itself. Each member waits for a different time, so
-    /// that only one follower takes over the backups. Read replicas come last.</summary>
-    private long GraceMs => _settings.BackupArchiveIntervalMs + PollMs
-        + (PollMs / 3 * _host.StartedReplica.Status.Configuration.Members.Count(
-            member => (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0));
+    /// <summary>
+    /// How long a follower waits for the leader to do overdue backup work before doing the work itself. Each member
+    /// waits for a different time, so that only one follower takes over the backups. Read replicas come last.
+    /// </summary>
+    private long GraceMs =>
+        _settings.BackupArchiveIntervalMs
+        + PollMs
+        + (
+            PollMs
+            / 3
+            * _host.StartedReplica.Status.Configuration.Members.Count(member =>
+                (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0
+            )
+        );
 
-    /// <summary>Returns the backup status. A follower first lists the files in the backup target, unless it has just done so.</summary>
+    /// <summary>
+    /// Returns the backup status. A follower first lists the files in the backup target, unless it has just done so.
+    /// </summary>
     public async Task<BackupStatus> DescribeAsync()
     {
-        if (!_isLeader && _list.Error is null && NowMs >= Volatile.Read(ref _listedMs) + _settings.BackupArchiveIntervalMs)
+        if (
+            !_isLeader
+            && _list.Error is null
+            && NowMs >= Volatile.Read(ref _listedMs) + _settings.BackupArchiveIntervalMs
+        )
         {
             TaskCompletionSource listed = NewSignal();
             listed = Interlocked.CompareExchange(ref _wantedList, listed, null) ?? listed;
@@ -154,15 +233,25 @@ internal sealed class BackupScheduler
     {
         _stopping.TrySetResult();
         Volatile.Read(ref _wake).TrySetResult();
-        await (_stopped?.Task ?? Task.CompletedTask).WaitAsync(isUrgent ? TimeSpan.Zero : StopTimeout, _host.Time).ConfigureAwait(StayAndIgnoreTimeout);
+        await (_stopped?.Task ?? Task.CompletedTask)
+            .WaitAsync(isUrgent ? TimeSpan.Zero : StopTimeout, _host.Time)
+            .ConfigureAwait(StayAndIgnoreTimeout);
         Abort();
     }
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>True for a failure of the target, a lack of memory or a shutdown. <see cref="Error"/> describes these.</summary>
-    private static bool IsExpected(Exception failure) => failure is BackupException
-        or StorageException or IOException or UnauthorizedAccessException or RevisionCompactedException or OperationCanceledException;
+    /// <summary>
+    /// True for a failure of the target, a lack of memory or a shutdown. <see cref="Error"/> describes these.
+    /// </summary>
+    private static bool IsExpected(Exception failure) =>
+        failure
+            is BackupException
+                or StorageException
+                or IOException
+                or UnauthorizedAccessException
+                or RevisionCompactedException
+                or OperationCanceledException;
 
     private void Abort() => _aborted.Cancel();
 
@@ -173,7 +262,12 @@ internal sealed class BackupScheduler
         while (!IsStopping)
         {
             Step();
-            if (_thread.Wait(_wake.Task, TimeSpan.FromMilliseconds(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs))))
+            if (
+                _thread.Wait(
+                    _wake.Task,
+                    TimeSpan.FromMilliseconds(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs))
+                )
+            )
             {
                 Interlocked.Exchange(ref _wake, NewSignal());
             }
@@ -208,8 +302,10 @@ internal sealed class BackupScheduler
         }
     }
 
-    /// <summary>Runs a backup job if the job is due. A failed job is retried with exponential backoff. The job's error is cleared when the job succeeds or is
-    /// no longer due.</summary>
+    /// <summary>
+    /// Runs a backup job if the job is due. A failed job is retried with exponential backoff. The job's error is
+    /// cleared when the job succeeds or is no longer due.
+    /// </summary>
     private void Attempt(BackupJob job)
     {
         if ((job != _list && _list.Error is not null) || (job.IsDue() && NowMs < job.RetryMs))
@@ -255,16 +351,24 @@ internal sealed class BackupScheduler
         _writer.ReleaseChanges();
         _listedMs = NowMs - PollMs;
 
-        // The target may be full of backups that the retention flags, which may have been lowered since, no longer select.
+        // The target may be full of backups that the retention flags, which may have been lowered since, no longer
+        // select.
         _justVerified ??= job == _backup && _writer.Backups is [.., var newest] ? newest : null;
         job.BackoffMs = Math.Min(job.MaxBackoffMs, Math.Max(MaxTickMs, 2 * job.BackoffMs));
         job.RetryMs = NowMs + job.BackoffMs;
-        string reason = failure is RevisionCompactedException
-            ? "the values overwritten meanwhile did not fit into --max-memory. Raise that or --backup-rate" : failure.Message.TrimEnd('.');
-        job.Error = failure is OperationCanceledException && IsStopping ? job.Error : $"cannot {job.Verb} {_archive.Location}: {reason}";
+        string reason =
+            failure is RevisionCompactedException
+                ? "the values overwritten meanwhile did not fit into --max-memory. Raise that or --backup-rate"
+                : failure.Message.TrimEnd('.');
+        job.Error =
+            failure is OperationCanceledException && IsStopping
+                ? job.Error
+                : $"cannot {job.Verb} {_archive.Location}: {reason}";
     }
 
-    /// <summary>Logs when backups begin to fail, and when they work again. Logging every failed retry would flood the log.</summary>
+    /// <summary>
+    /// Logs when backups begin to fail, and when they work again. Logging every failed retry would flood the log.
+    /// </summary>
     private void LogChange()
     {
         string? error = Error;
@@ -307,20 +411,30 @@ internal sealed class BackupScheduler
             return IsStopping || NowMs >= _expectedChanges.SinceMs + GraceMs;
         }
 
-        // A change of users or settings is archived at once, so that a restore can tell which revisions came before that change.
+        // A change of users or settings is archived at once, so that a restore can tell which revisions came before
+        // that change.
         bool hasNewTables = view.TablesIndex > _writer.ArchivedIndex;
-        long waitMs = hasNewTables ? Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs) : _settings.BackupArchiveIntervalMs;
+        long waitMs = hasNewTables
+            ? Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs)
+            : _settings.BackupArchiveIntervalMs;
         return NowMs >= _archivedMs + waitMs;
     }
 
-    private bool IsArchived(long revision, long tablesIndex) => revision <= _writer.ArchivedRevision && tablesIndex <= _writer.ArchivedIndex;
+    private bool IsArchived(long revision, long tablesIndex) =>
+        revision <= _writer.ArchivedRevision && tablesIndex <= _writer.ArchivedIndex;
 
     private bool IsBackupDue()
     {
         ArchiveFile? newest = _writer.Backups is [.., var last] ? last : null;
-        bool needsNewStart = _writer.NeedsBackup || _writer.NeedsRepairByBackup || (_isLeader && newest?.KeyId != _archive.KeyId);
-        bool isDue = !(Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs)) || (needsNewStart && NowMs >= _nextUnscheduled.AtMs);
-        _expectedBackup = !isDue ? null : _expectedBackup is { } expected && expected.After == newest ? expected : (newest, NowMs);
+        bool needsNewStart =
+            _writer.NeedsBackup || _writer.NeedsRepairByBackup || (_isLeader && newest?.KeyId != _archive.KeyId);
+        bool isDue =
+            !(Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs))
+            || (needsNewStart && NowMs >= _nextUnscheduled.AtMs);
+        _expectedBackup =
+            !isDue ? null
+            : _expectedBackup is { } expected && expected.After == newest ? expected
+            : (newest, NowMs);
         long uploadMs = (_host.StartedReplica.View?.UsedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;
         return isDue && (_isLeader || NowMs >= _expectedBackup?.SinceMs + GraceMs + (SlowestUpload * uploadMs));
     }
@@ -342,11 +456,17 @@ internal sealed class BackupScheduler
         bool isUnscheduled = Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
         _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
 
-        // Every gap triggers a backup. Repeated gaps could create so many that all older changes are pruned within minutes, so back off while they recur.
+        // Every gap triggers a backup. Repeated gaps could create so many that all older changes are pruned within
+        // minutes, so back off while they recur.
         if (isUnscheduled)
         {
             long maxPauseMs = _settings.BackupIntervalMs / 4;
-            long pauseMs = Math.Min(maxPauseMs, NowMs < _nextUnscheduled.AtMs + maxPauseMs ? Math.Max(MaxTickMs, 2 * _nextUnscheduled.PauseMs) : MaxTickMs);
+            long pauseMs = Math.Min(
+                maxPauseMs,
+                NowMs < _nextUnscheduled.AtMs + maxPauseMs
+                    ? Math.Max(MaxTickMs, 2 * _nextUnscheduled.PauseMs)
+                    : MaxTickMs
+            );
             _nextUnscheduled = (NowMs + pauseMs, pauseMs);
         }
     }

@@ -6,14 +6,21 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Backup;
 
-/// <summary>Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.</summary>
+/// <summary>
+/// Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.
+/// </summary>
 internal sealed class BackupService(ReplicaHost host, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>The timeout for a backup client that stops reading. The timeout is long, because the client's disk may stall and few backups run at
-    /// once.</summary>
+    /// <summary>
+    /// The timeout for a backup client that stops reading. The timeout is long, because the client's disk may stall and
+    /// few backups run at once.
+    /// </summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>The maximum number of concurrent backups. Each backup keeps old versions in memory and keeps a processor busy with checksums.</summary>
+    /// <summary>
+    /// The maximum number of concurrent backups. Each backup keeps old versions in memory and keeps a processor busy
+    /// with checksums.
+    /// </summary>
     private const int MaxStreams = 2;
 
     private int _streams;
@@ -25,13 +32,18 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
         try
         {
             return Interlocked.Increment(ref _streams) > MaxStreams
-                ? new Problem(ProblemType.Overloaded, $"This node is already sending {MaxStreams} snapshots. Ask another node, or try again later.")
+                ? new Problem(
+                    ProblemType.Overloaded,
+                    $"This node is already sending {MaxStreams} snapshots. Ask another node, or try again later."
+                )
                 : await CaptureAndSendAsync(host.StartedReplica, call, isStale, send);
         }
         catch (RevisionCompactedException)
         {
-            return new Problem(ProblemType.Overloaded,
-                "The backup was cut off: the values overwritten meanwhile did not fit into --max-memory. Retry under less write load, or on a larger node.");
+            return new Problem(
+                ProblemType.Overloaded,
+                "The backup was cut off: the values overwritten meanwhile did not fit into --max-memory. Retry under less write load, or on a larger node."
+            );
         }
         finally
         {
@@ -39,10 +51,20 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
         }
     }
 
-    private async ValueTask<Problem?> CaptureAndSendAsync(Replica replica, ServiceCallContext call, bool isStale, Func<CapturedState, Task> send)
+    private async ValueTask<Problem?> CaptureAndSendAsync(
+        Replica replica,
+        ServiceCallContext call,
+        bool isStale,
+        Func<CapturedState, Task> send
+    )
     {
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
-        if ((isStale ? permissions.CheckCaughtUp() : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs))) is { } refused)
+        if (
+            (
+                isStale ? permissions.CheckCaughtUp() : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs))
+            ) is
+            { } refused
+        )
         {
             return refused;
         }
@@ -52,7 +74,8 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
         {
             NodeStatus status = replica.Status;
             return status.Divergence is not null ? OutcomeMapper.Diverged()
-                : status.Loading is not null ? OutcomeMapper.Loading() : OutcomeMapper.ShuttingDown();
+                : status.Loading is not null ? OutcomeMapper.Loading()
+                : OutcomeMapper.ShuttingDown();
         }
 
         if (permissions.Check(call, captured.View.Table<AuthView>()) is { } forbidden)

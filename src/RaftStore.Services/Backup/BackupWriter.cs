@@ -9,21 +9,38 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Backup;
 
-/// <summary>Streams this node's state and changes to the backup target at a limited rate, and tracks what the target holds.</summary>
-/// <remarks>The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties.</remarks>
+/// <summary>
+/// Streams this node's state and changes to the backup target at a limited rate, and tracks what the target holds.
+/// </summary>
+/// <remarks>
+/// The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties.
+/// </remarks>
 /// <param name="stopping">Once this task has ended, a full backup is abandoned.</param>
-internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, BackupArchive archive, ILogger log, BlockingThread thread, Task stopping)
+internal sealed class BackupWriter(
+    ReplicaHost host,
+    ServerSettings settings,
+    BackupArchive archive,
+    ILogger log,
+    BlockingThread thread,
+    Task stopping
+)
 {
-    /// <summary>The rate limit for archiving changes, as a multiple of the rate limit for full backups. Archiving must keep up with the clients'
-    /// writes.</summary>
+    /// <summary>
+    /// The rate limit for archiving changes, as a multiple of the rate limit for full backups. Archiving must keep up
+    /// with the clients' writes.
+    /// </summary>
     private const int ChangesSpeedup = 4;
 
-    /// <summary>A backup must leave this much space free on the data disk. In addition, twice the store's size must stay free for the node's
-    /// snapshots.</summary>
+    /// <summary>
+    /// A backup must leave this much space free on the data disk. In addition, twice the store's size must stay free
+    /// for the node's snapshots.
+    /// </summary>
     private const long ReservedBytes = 256 << 20;
 
-    // A pass over all files can take days. So it takes turns with a pass over the newest backup and its changes, which matter most.
-    private readonly ArchiveAuditor _allFiles = new(archive), _newestFiles = new(archive);
+    // A pass over all files can take days. So it takes turns with a pass over the newest backup and its changes, which
+    // matter most.
+    private readonly ArchiveAuditor _allFiles = new(archive),
+        _newestFiles = new(archive);
     private bool _auditsNewest;
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
@@ -38,8 +55,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     // All backups, and the changes after the newest one.
     private BackupCatalog? _listed;
 
-    // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals _archived, archiving cannot continue without a new
-    // full backup.
+    // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals _archived,
+    // archiving cannot continue without a new full backup.
     private long _stuckAt;
 
     // Keeps unarchived changes in memory, even if a client compacts them.
@@ -54,23 +71,31 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     /// <summary>The newest revision that can be restored; 0 if there is no backup.</summary>
     public long ArchivedRevision => Volatile.Read(ref _archived);
 
-    /// <summary>True if archiving needs a new full backup, because no backup exists yet or the next changes were compacted.</summary>
+    /// <summary>
+    /// True if archiving needs a new full backup, because no backup exists yet or the next changes were compacted.
+    /// </summary>
     public bool NeedsBackup => ArchivedRevision == Volatile.Read(ref _stuckAt);
 
-    /// <summary>True if changes can be archived: no new full backup is needed, and this node's encryption keys can read the newest backup. A restore uses a
-    /// single key file for both the backup and the changes after it.</summary>
+    /// <summary>
+    /// True if changes can be archived: no new full backup is needed, and this node's encryption keys can read the
+    /// newest backup. A restore uses a single key file for both the backup and the changes after it.
+    /// </summary>
     public bool CanArchive => !NeedsBackup && _backups is [.., var newest] && archive.CanRead(newest);
 
     /// <summary>What is wrong with the files in the target; null if nothing is known to be.</summary>
-    public string? Damage => _manifest switch
-    {
-        { Lost: [var first, ..] lost } =>
-            $"{first.Path}{(lost.Count == 1 ? " is" : $" and {lost.Count - 1} more files are")} missing or damaged",
-        { } manifest when !_isPublished => $"{manifest.Path} is missing, damaged or outdated",
-        _ => null,
-    };
+    public string? Damage =>
+        _manifest switch
+        {
+            { Lost: [var first, ..] lost } =>
+                $"{first.Path}{(lost.Count == 1 ? " is" : $" and {lost.Count - 1} more files are")} missing or damaged",
+            { } manifest when !_isPublished => $"{manifest.Path} is missing, damaged or outdated",
+            _ => null,
+        };
 
-    /// <summary>True if <see cref="WriteChanges"/> would repair some of the <see cref="Damage"/>, or at least record it in the manifest.</summary>
+    /// <summary>
+    /// True if <see cref="WriteChanges"/> would repair some of the <see cref="Damage"/>, or at least record it in the
+    /// manifest.
+    /// </summary>
     public bool CanRepairFromHistory => !_isPublished || Manifest.Lost.Any(IsInHistory);
 
     /// <summary>True if only a new backup can make up for a lost file.</summary>
@@ -93,7 +118,10 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>Finds out what a restore of the newest state would find in the target. Other nodes may have written to it, and files may be gone.</summary>
+    /// <summary>
+    /// Finds out what a restore of the newest state would find in the target. Other nodes may have written to it, and
+    /// files may be gone.
+    /// </summary>
     /// <param name="found">A file that has turned out to be missing or damaged, if any.</param>
     public void Refresh(ArchiveFile? found = null)
     {
@@ -103,19 +131,34 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         BackupManifest manifest = catalog.Manifest?.Merge(known) ?? known;
 
         // A slow node may have put back a manifest that names backups which were pruned since.
-        IEnumerable<ArchiveFile> pruned = catalog.Missing.Where(file => !known.Keeps(file) && ArchiveFile.ByName.Compare(file, known.Backups.Max) < 0);
-        manifest = (manifest with { Backups = manifest.Backups.Except(pruned), Lost = manifest.Lost.Except(pruned) }).WithLost(catalog.Missing);
+        IEnumerable<ArchiveFile> pruned = catalog.Missing.Where(file =>
+            !known.Keeps(file) && ArchiveFile.ByName.Compare(file, known.Backups.Max) < 0
+        );
+        manifest = (
+            manifest with
+            {
+                Backups = manifest.Backups.Except(pruned),
+                Lost = manifest.Lost.Except(pruned),
+            }
+        ).WithLost(catalog.Missing);
 
-        // A file counts only once the manifest names it, because nothing else would reveal its loss. Without a manifest, start from the listed backups.
+        // A file counts only once the manifest names it, because nothing else would reveal its loss. Without a
+        // manifest, start from the listed backups.
         manifest = manifest.LastRevision > 0 ? manifest : manifest.WithListed(catalog.Backups);
         catalog = catalog.Without(manifest.Lost.Union(manifest.Repaired));
         ArchiveFile[] backups = [.. catalog.Backups.Where(manifest.Keeps)];
         long reached = (catalog with { Backups = backups }).Ranges() is [.., var range] ? range.LastRevision : 0;
         long archived = Math.Min(reached, manifest.LastRevision);
-        if (reached > Replica.View?.Revision && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && reached > Replica.View?.Revision)
+        if (
+            reached > Replica.View?.Revision
+            && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None
+            && reached > Replica.View?.Revision
+        )
         {
-            throw new BackupException(BackupError.Unreadable,
-                $"the target holds revision {reached}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to");
+            throw new BackupException(
+                BackupError.Unreadable,
+                $"the target holds revision {reached}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to"
+            );
         }
 
         foreach (ArchiveFile lost in manifest.Lost.Except(Manifest.Lost))
@@ -124,15 +167,18 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         }
 
         // The first backup is written before the first manifest, so its writer gets until the next listing.
-        _isPublished = catalog.Manifest?.HasSameText(manifest) ?? (known.LastRevision == 0 && catalog.Changes.Count == 0);
+        _isPublished = catalog.Manifest?.HasSameText(manifest)
+            ?? (known.LastRevision == 0 && catalog.Changes.Count == 0);
         _written = _written is not null && catalog.Manifest?.HasSameText(_written) != false ? _written : null;
         (_manifest, _backups, _listed) = (manifest, backups, catalog);
         Volatile.Write(ref _stuckAt, archived == 0 ? 0 : _stuckAt);
         Volatile.Write(ref _archived, archived);
     }
 
-    /// <summary>Archives all changes after <see cref="ArchivedRevision"/>, and those of lost files that the history still has. If some of the changes are
-    /// already compacted, archiving stops and <see cref="CanArchive"/> becomes false.</summary>
+    /// <summary>
+    /// Archives all changes after <see cref="ArchivedRevision"/>, and those of lost files that the history still has.
+    /// If some of the changes are already compacted, archiving stops and <see cref="CanArchive"/> becomes false.
+    /// </summary>
     public void WriteChanges()
     {
         ArchiveFile[] repaired = [.. Manifest.Lost.Where(IsInHistory)];
@@ -150,22 +196,48 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
         try
         {
-            KvView view = reader.FirstChange <= after + 1 ? reader.View : throw new RevisionCompactedException(after + 1);
+            KvView view =
+                reader.FirstChange <= after + 1 ? reader.View : throw new RevisionCompactedException(after + 1);
             ArchiveFile file = new(host.Cluster, view.Revision, Now, after, archive.KeyId);
-            ArchiveFile? previous = Manifest.Last?.Revision <= after ? Manifest.Last : _listed!.Changes.LastOrDefault(one => one.Revision <= after);
+            ArchiveFile? previous =
+                Manifest.Last?.Revision <= after
+                    ? Manifest.Last
+                    : _listed!.Changes.LastOrDefault(one => one.Revision <= after);
             CheckSpace(view, fileBytes: 0);
-            SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, status.Term), view.ClusterTimeMs, status.AppliedConfiguration, LengthBytes: 0);
-            archive.Write(file, metadata, content =>
-            {
-                foreach (int bytes in ChangeArchiveWriter.Write(reader, after, ArchiveFile.ToUnixMs(file.Time), previous?.Name ?? "", content))
+            SnapshotMetadata metadata = new(
+                new EntryId(view.AppliedIndex, status.Term),
+                view.ClusterTimeMs,
+                status.AppliedConfiguration,
+                LengthBytes: 0
+            );
+            archive.Write(
+                file,
+                metadata,
+                content =>
                 {
-                    Pause(bytes / ChangesSpeedup, reader);
-                }
+                    foreach (
+                        int bytes in ChangeArchiveWriter.Write(
+                            reader,
+                            after,
+                            ArchiveFile.ToUnixMs(file.Time),
+                            previous?.Name ?? "",
+                            content
+                        )
+                    )
+                    {
+                        Pause(bytes / ChangesSpeedup, reader);
+                    }
 
-                Keep(reader.KeepChangesAfter(view.Revision));
-            }, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
+                    Keep(reader.KeepChangesAfter(view.Revision));
+                },
+                bytes => Pause(bytes / ChangesSpeedup, _unarchived)
+            );
             host.Supervisor.Failpoint?.Invoke(Job.Backups);
-            Publish(manifest => manifest.With(file, view.AppliedIndex).WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)]));
+            Publish(manifest =>
+                manifest
+                    .With(file, view.AppliedIndex)
+                    .WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)])
+            );
             Volatile.Write(ref _archived, view.Revision);
         }
         catch (RevisionCompactedException)
@@ -177,7 +249,9 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     }
 
     /// <summary>Takes a full backup, and verifies it.</summary>
-    /// <param name="meanwhile">Called repeatedly during the backup, so that the caller can keep archiving changes.</param>
+    /// <param name="meanwhile">
+    /// Called repeatedly during the backup, so that the caller can keep archiving changes.
+    /// </param>
     public ArchiveFile WriteBackup(Action meanwhile)
     {
         long startedMs = host.Clock.NowMs;
@@ -188,7 +262,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         CheckSpace(view, view.UsedBytes);
         if (CanArchive)
         {
-            // Archive the pending changes before taking the backup. Once a new backup exists, changes from before its revision might never be archived.
+            // Archive the pending changes before taking the backup. Once a new backup exists, changes from before its
+            // revision might never be archived.
             WriteChanges();
         }
 
@@ -198,18 +273,23 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         }
 
         _captured = captured.Reader;
-        archive.Write(file, captured.Metadata, content =>
-        {
-            long writtenBytes = 0;
-            foreach (long bytes in captured.Reader.WriteSnapshotInSteps(content))
+        archive.Write(
+            file,
+            captured.Metadata,
+            content =>
             {
-                Step((int)(bytes - writtenBytes), meanwhile);
-                writtenBytes = bytes;
-            }
+                long writtenBytes = 0;
+                foreach (long bytes in captured.Reader.WriteSnapshotInSteps(content))
+                {
+                    Step((int)(bytes - writtenBytes), meanwhile);
+                    writtenBytes = bytes;
+                }
 
-            _captured = null;
-            captured.Dispose();
-        }, bytes => Step(bytes, meanwhile));
+                _captured = null;
+                captured.Dispose();
+            },
+            bytes => Step(bytes, meanwhile)
+        );
         Publish(manifest => manifest.With(file).WithRepaired([.. lost.Where(manifest.Lost.Contains)]));
         Refresh();
         BackupLog.Taken(log, file.Name, archive.Location, view.Revision, host.Clock.NowMs - startedMs);
@@ -222,7 +302,12 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     public void Prune(ArchiveFile verified, Action meanwhile)
     {
         Refresh();
-        RetentionPolicy retention = new(settings.BackupsKept, settings.HourlyBackupsKept, settings.DailyBackupsKept, settings.WeeklyBackupsKept);
+        RetentionPolicy retention = new(
+            settings.BackupsKept,
+            settings.HourlyBackupsKept,
+            settings.DailyBackupsKept,
+            settings.WeeklyBackupsKept
+        );
         BackupManifest before = Manifest;
         Publish(manifest => (before = manifest.WithListed(_listed!.Backups)).Pruned(retention, verified));
         archive.DeletePruned(before, Manifest, () => Step(bytes: 64 << 10, meanwhile));
@@ -230,12 +315,15 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     }
 
     /// <summary>Reads the next files of the target again, and notes those that are missing or damaged.</summary>
-    /// <param name="maxBytes">No further file is started after this many bytes. A file counts as at least 32 KiB.</param>
+    /// <param name="maxBytes">
+    /// No further file is started after this many bytes. A file counts as at least 32 KiB.
+    /// </param>
     /// <param name="meanwhile">Called repeatedly, so that the caller can keep archiving changes.</param>
     /// <returns>The bytes that were counted.</returns>
     public long Audit(long maxBytes, Action meanwhile)
     {
-        long countedBytes = 0, fileBytes = 0;
+        long countedBytes = 0,
+            fileBytes = 0;
         while (countedBytes < maxBytes && CheckNext() is (var file, var damage))
         {
             (countedBytes, fileBytes) = (countedBytes + Math.Max(fileBytes, 32 << 10), 0);
@@ -254,9 +342,17 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         _auditsNewest = !_auditsNewest && countedBytes >= maxBytes;
         return countedBytes;
 
-        (ArchiveFile, string?)? CheckNext() => _auditsNewest && _backups is [.., var newest]
-            ? _newestFiles.CheckNext(Manifest with { Backups = Manifest.Backups.Intersect([newest]), FirstRevision = newest.Revision }, Progress)
-            : _allFiles.CheckNext(Manifest, Progress);
+        (ArchiveFile, string?)? CheckNext() =>
+            _auditsNewest && _backups is [.., var newest]
+                ? _newestFiles.CheckNext(
+                    Manifest with
+                    {
+                        Backups = Manifest.Backups.Intersect([newest]),
+                        FirstRevision = newest.Revision,
+                    },
+                    Progress
+                )
+                : _allFiles.CheckNext(Manifest, Progress);
 
         void Progress(int bytes)
         {
@@ -273,13 +369,22 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
     private bool IsInHistory(ArchiveFile file) => file.After + 1 >= Replica.View?.FirstChange;
 
-    /// <summary>Changes the target's manifest. Reads it first, because other nodes may have changed it since the last listing.</summary>
+    /// <summary>
+    /// Changes the target's manifest. Reads it first, because other nodes may have changed it since the last listing.
+    /// </summary>
     private void Publish(Func<BackupManifest, BackupManifest> change)
     {
         // Unless the target's manifest has changed since, this node's is better: it has what the last listing found.
         BackupManifest? found = archive.ReadManifest(host.Cluster);
-        BackupManifest manifest = change(found is null || (_written ?? _listed?.Manifest)?.HasSameText(found) == true ? Manifest : found.Merge(Manifest));
-        manifest = manifest with { Members = string.Join(',', Replica.Status.Configuration.Voters.Select(voter => voter.Name)) };
+        BackupManifest manifest = change(
+            found is null || (_written ?? _listed?.Manifest)?.HasSameText(found) == true
+                ? Manifest
+                : found.Merge(Manifest)
+        );
+        manifest = manifest with
+        {
+            Members = string.Join(',', Replica.Status.Configuration.Voters.Select(voter => voter.Name)),
+        };
         archive.Publish(manifest);
         _manifest = manifest;
         _written = manifest;
@@ -305,15 +410,23 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         return unarchived;
     }
 
-    /// <summary>Captures a state that includes every acknowledged write. If a node could back up a stale state, an isolated node could replace newer backups
-    /// with outdated ones.</summary>
-    private CapturedState Capture() => OutcomeMapper.OfRead(thread.Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
-        ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
-        : thread.Wait(Replica.CaptureAsync())
-            ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
+    /// <summary>
+    /// Captures a state that includes every acknowledged write. If a node could back up a stale state, an isolated node
+    /// could replace newer backups with outdated ones.
+    /// </summary>
+    private CapturedState Capture() =>
+        OutcomeMapper.OfRead(thread.Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
+            ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
+            : thread.Wait(Replica.CaptureAsync())
+                ?? throw new BackupException(
+                    BackupError.Unavailable,
+                    "this node is quarantined, overloaded or loading a snapshot"
+                );
 
-    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. If the backup target and the data directory report the same
-    /// total disk size, they are assumed to share a disk.</summary>
+    /// <summary>
+    /// Throws if the backup would fill the data directory's disk, which would stop writes. If the backup target and the
+    /// data directory report the same total disk size, they are assumed to share a disk.
+    /// </summary>
     private void CheckSpace(KvView view, long fileBytes)
     {
         string? existing = archive.Directory;
@@ -322,26 +435,40 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
             existing = Path.GetDirectoryName(existing);
         }
 
-        if (existing is not null && Directory.Exists(settings.DataPath)
-            && new DriveInfo(existing) is var disk && disk.TotalSize == new DriveInfo(settings.DataPath).TotalSize
-            && disk.AvailableFreeSpace - fileBytes < ReservedBytes + (2 * view.UsedBytes))
+        if (
+            existing is not null
+            && Directory.Exists(settings.DataPath)
+            && new DriveInfo(existing) is var disk
+            && disk.TotalSize == new DriveInfo(settings.DataPath).TotalSize
+            && disk.AvailableFreeSpace - fileBytes < ReservedBytes + (2 * view.UsedBytes)
+        )
         {
-            throw new BackupException(BackupError.Unavailable,
+            throw new BackupException(
+                BackupError.Unavailable,
                 "the target is on the data directory's disk, and the node needs the remaining space. Free some space, lower the --backup-keep flags, "
-                + "or back up to another disk");
+                    + "or back up to another disk"
+            );
         }
     }
 
-    /// <summary>Sleeps long enough to stay within <c>--backup-rate</c>. Many short pauses disturb requests less than a few long bursts.</summary>
-    /// <param name="reader">The reader in use. If memory is low and the reader prevents compacted revisions from being freed, the backup runs at full
-    /// speed.</param>
+    /// <summary>
+    /// Sleeps long enough to stay within <c>--backup-rate</c>. Many short pauses disturb requests less than a few long
+    /// bursts.
+    /// </summary>
+    /// <param name="reader">
+    /// The reader in use. If memory is low and the reader prevents compacted revisions from being freed, the backup
+    /// runs at full speed.
+    /// </param>
     private void Pause(int bytes, KvReader? reader)
     {
         NoteProgress();
         double nowMs = host.Time.GetTimestamp() * 1000.0 / host.Time.TimestampFrequency;
-        bool isUrgent = stopping.IsCompleted
+        bool isUrgent =
+            stopping.IsCompleted
             || (reader?.FirstChange < Replica.View?.FirstChange && Replica.StoreMemoryBytes > host.Budget.QuotaBytes);
-        _pausedUntilMs = isUrgent ? nowMs : Math.Max(_pausedUntilMs, nowMs - 1) + (1000.0 * bytes / settings.BackupBytesPerSecond);
+        _pausedUntilMs = isUrgent
+            ? nowMs
+            : Math.Max(_pausedUntilMs, nowMs - 1) + (1000.0 * bytes / settings.BackupBytesPerSecond);
         if (_pausedUntilMs - nowMs >= 1)
         {
             thread.Wait(stopping, TimeSpan.FromMilliseconds((int)(_pausedUntilMs - nowMs)));
@@ -352,19 +479,34 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 /// <summary>Log lines of automatic backups: event ids 2800 to 2899. The ids are stable.</summary>
 internal static partial class BackupLog
 {
-    [LoggerMessage(2800, LogLevel.Information, "Backup {Name} in {Target} is verified: revision {Revision}, {ElapsedMs} ms")]
+    [LoggerMessage(
+        2800,
+        LogLevel.Information,
+        "Backup {Name} in {Target} is verified: revision {Revision}, {ElapsedMs} ms"
+    )]
     public static partial void Taken(ILogger logger, string name, string target, long revision, long elapsedMs);
 
-    [LoggerMessage(2801, LogLevel.Warning, "Backups are failing: {Error}. Writes are not affected, and this node keeps retrying")]
+    [LoggerMessage(
+        2801,
+        LogLevel.Warning,
+        "Backups are failing: {Error}. Writes are not affected, and this node keeps retrying"
+    )]
     public static partial void Failing(ILogger logger, string error);
 
     [LoggerMessage(2802, LogLevel.Information, "Backups to {Target} work again")]
     public static partial void Recovered(ILogger logger, string target);
 
-    [LoggerMessage(2803, LogLevel.Warning,
-        "The changes after revision {Revision} were compacted before they were archived. Revisions from there to the next backup cannot be restored")]
+    [LoggerMessage(
+        2803,
+        LogLevel.Warning,
+        "The changes after revision {Revision} were compacted before they were archived. Revisions from there to the next backup cannot be restored"
+    )]
     public static partial void Gap(ILogger logger, long revision);
 
-    [LoggerMessage(2804, LogLevel.Warning, "{Path} in {Target} is missing or damaged. The cluster archives its changes again, or takes a new backup")]
+    [LoggerMessage(
+        2804,
+        LogLevel.Warning,
+        "{Path} in {Target} is missing or damaged. The cluster archives its changes again, or takes a new backup"
+    )]
     public static partial void Lost(ILogger logger, string path, string target);
 }

@@ -1,13 +1,16 @@
 namespace RaftStore.Services.Backup;
 
-/// <summary>A dedicated thread that may block. The simulator replaces it with one that runs in turn with the simulated machines.</summary>
+/// <summary>
+/// A dedicated thread that may block. The simulator replaces it with one that runs in turn with the simulated machines.
+/// </summary>
 internal abstract class BlockingThread
 {
     /// <summary>An ordinary thread, in real time.</summary>
     public static BlockingThread Real { get; } = new RealThread();
 
     /// <summary>Starts the thread. Call this method once.</summary>
-    public virtual void Start(Supervisor supervisor, Action run) => supervisor.StartThread(Job.Backups, "raftstore-backup", run);
+    public virtual void Start(Supervisor supervisor, Action run) =>
+        supervisor.StartThread(Job.Backups, "raftstore-backup", run);
 
     /// <summary>Blocks until a task has ended, with or without success. Call this method only on the thread.</summary>
     /// <returns>False if the timeout came first.</returns>

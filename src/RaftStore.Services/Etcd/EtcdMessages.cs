@@ -8,13 +8,14 @@ namespace RaftStore.Services.Etcd;
 internal static class EtcdMessages
 {
     /// <summary>The header of a response that refers to a revision.</summary>
-    public static ResponseHeader HeaderAt(this ReplicaHost host, long revision) => new()
-    {
-        ClusterId = host.Cluster.Value,
-        MemberId = host.Id.Value,
-        Revision = revision,
-        RaftTerm = (ulong)host.StartedReplica.Status.Term,
-    };
+    public static ResponseHeader HeaderAt(this ReplicaHost host, long revision) =>
+        new()
+        {
+            ClusterId = host.Cluster.Value,
+            MemberId = host.Id.Value,
+            Revision = revision,
+            RaftTerm = (ulong)host.StartedReplica.Status.Term,
+        };
 
     /// <summary>The header of a response that refers to this node's latest revision.</summary>
     public static ResponseHeader Header(this ReplicaHost host) => host.HeaderAt(host.Replica?.View?.Revision ?? 0);
@@ -26,22 +27,23 @@ internal static class EtcdMessages
     public static ResponseHeader Header(this NodeService node) => node.Host.Header();
 
     /// <summary>The message for an item.</summary>
-    public static KeyValue ToMessage(this in KvItem item) => new()
-    {
-        Key = item.Key,
-        CreateRevision = item.CreateRevision,
-        ModRevision = item.ModRevision,
-        Version = item.Version,
-        Value = item.Value,
-        Lease = item.Lease,
-    };
+    public static KeyValue ToMessage(this in KvItem item) =>
+        new()
+        {
+            Key = item.Key,
+            CreateRevision = item.CreateRevision,
+            ModRevision = item.ModRevision,
+            Version = item.Version,
+            Value = item.Value,
+            Lease = item.Lease,
+        };
 
     /// <summary>The message for an item; null if there is no item.</summary>
     public static KeyValue? ToMessage(this KvItem? item) => item?.ToMessage();
 
     /// <summary>Converts etcd's key and range end into a key range.</summary>
-    /// <param name="end">The end of the range. An empty range end selects a single key, and a zero byte selects all keys from <paramref name="key"/>
-    /// onwards.</param>
+    /// <param name="end">The end of the range. An empty range end selects a single key, and a zero byte selects all
+    /// keys from <paramref name="key"/> onwards.</param>
     public static KeyRange ToRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
     {
         if (key.IsEmpty)
@@ -58,16 +60,19 @@ internal static class EtcdMessages
     }
 
     /// <summary>The store's query for a range request.</summary>
-    public static RangeQuery ToQuery(RangeRequest request) => new(ToRange(request.Key, request.RangeEnd))
-    {
-        Revision = Math.Max(0, request.Revision),
-        Limit = (int)Math.Clamp(request.Limit, 0, int.MaxValue),
-        KeysOnly = request.KeysOnly,
-        CountOnly = request.CountOnly,
-        Order = Enum.IsDefined(request.SortTarget) && Enum.IsDefined(request.SortOrder)
-            ? (RangeSortOrder)request.SortTarget : throw EtcdErrors.Invalid("invalid sort option"),
-        IsDescending = request.SortOrder == SortOrder.Descend,
-        Created = new RevisionBounds(request.MinCreateRevision, request.MaxCreateRevision),
-        Modified = new RevisionBounds(request.MinModRevision, request.MaxModRevision),
-    };
+    public static RangeQuery ToQuery(RangeRequest request) =>
+        new(ToRange(request.Key, request.RangeEnd))
+        {
+            Revision = Math.Max(0, request.Revision),
+            Limit = (int)Math.Clamp(request.Limit, 0, int.MaxValue),
+            KeysOnly = request.KeysOnly,
+            CountOnly = request.CountOnly,
+            Order =
+                Enum.IsDefined(request.SortTarget) && Enum.IsDefined(request.SortOrder)
+                    ? (RangeSortOrder)request.SortTarget
+                    : throw EtcdErrors.Invalid("invalid sort option"),
+            IsDescending = request.SortOrder == SortOrder.Descend,
+            Created = new RevisionBounds(request.MinCreateRevision, request.MaxCreateRevision),
+            Modified = new RevisionBounds(request.MinModRevision, request.MaxModRevision),
+        };
 }

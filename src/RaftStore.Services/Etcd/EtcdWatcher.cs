@@ -6,13 +6,19 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Services.Etcd;
 
-/// <summary>One of the watches that share a <see cref="WatchSession"/>. The session's lock guards its properties.</summary>
+/// <summary>
+/// One of the watches that share a <see cref="WatchSession"/>. The session's lock guards its properties.
+/// </summary>
 internal sealed class EtcdWatcher : IWatchListener
 {
-    /// <summary>If the client allows fragments, a response is split when its keys and values exceed this many bytes.</summary>
+    /// <summary>
+    /// If the client allows fragments, a response is split when its keys and values exceed this many bytes.
+    /// </summary>
     private const long MaxFragmentBytes = 1 << 20;
 
-    /// <summary>If a stream has more than this many responses pending, a watch sends several revisions in one response.</summary>
+    /// <summary>
+    /// If a stream has more than this many responses pending, a watch sends several revisions in one response.
+    /// </summary>
     private const int MaxSeparate = 32;
 
     /// <summary>The maximum number of revisions in one response, as in etcd.</summary>
@@ -24,7 +30,9 @@ internal sealed class EtcdWatcher : IWatchListener
     /// <summary>A longer change gets a buffer of its own, so that no thread keeps a large one.</summary>
     private const int MaxScratchBytes = 16 << 10;
 
-    /// <summary>Shared by a thread's short changes. A new buffer for each made 2 kB of garbage for an event of 24 bytes.</summary>
+    /// <summary>
+    /// Shared by a thread's short changes. A new buffer for each made 2 kB of garbage for an event of 24 bytes.
+    /// </summary>
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _scratch;
 
@@ -39,7 +47,13 @@ internal sealed class EtcdWatcher : IWatchListener
     /// <param name="stream">The source of the watch's changes.</param>
     /// <param name="createdRevision">The store's revision when the watch begins.</param>
     /// <param name="woken">The queue that the watch joins when it has something to do.</param>
-    public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long createdRevision, WorkQueue<EtcdWatcher> woken)
+    public EtcdWatcher(
+        long id,
+        WatchCreateRequest request,
+        WatchStream stream,
+        long createdRevision,
+        WorkQueue<EtcdWatcher> woken
+    )
     {
         Id = id;
         Stream = stream;
@@ -62,10 +76,14 @@ internal sealed class EtcdWatcher : IWatchListener
     /// <summary>Null if the client has not asked for periodic progress notifications.</summary>
     public ProgressSubscription? Progress { get; set; }
 
-    /// <summary>The messages that have been read from the stream, but not sent yet; null while the watch is idle.</summary>
+    /// <summary>
+    /// The messages that have been read from the stream, but not sent yet; null while the watch is idle.
+    /// </summary>
     public List<WatchMessage>? Unsent { get; set; }
 
-    /// <summary>True while the watch waits for history or memory. Only the task that waits may use <see cref="Stream"/> then.</summary>
+    /// <summary>
+    /// True while the watch waits for history or memory. Only the task that waits may use <see cref="Stream"/> then.
+    /// </summary>
     public bool IsCatchingUp { get; set; }
 
     /// <summary>True if the watch was woken while it was catching up.</summary>
@@ -78,12 +96,14 @@ internal sealed class EtcdWatcher : IWatchListener
     public static WatchQuery? ToQuery(WatchCreateRequest request)
     {
         KeyRange range = EtcdMessages.ToRange(request.Key.IsEmpty ? new byte[1] : request.Key, request.RangeEnd);
-        return range.IsEmpty ? null : new WatchQuery(range)
-        {
-            HasPuts = request.Filters?.Contains(FilterType.Noput) != true,
-            HasDeletes = request.Filters?.Contains(FilterType.Nodelete) != true,
-            WantsPrevious = request.PrevKv,
-        };
+        return range.IsEmpty
+            ? null
+            : new WatchQuery(range)
+            {
+                HasPuts = request.Filters?.Contains(FilterType.Noput) != true,
+                HasDeletes = request.Filters?.Contains(FilterType.Nodelete) != true,
+                WantsPrevious = request.PrevKv,
+            };
     }
 
     /// <inheritdoc/>
@@ -95,14 +115,20 @@ internal sealed class EtcdWatcher : IWatchListener
         }
     }
 
-    /// <summary>Lets the watch join its queue again. Call this before reading, so that no change after the read is missed.</summary>
+    /// <summary>
+    /// Lets the watch join its queue again. Call this before reading, so that no change after the read is missed.
+    /// </summary>
     public void NoteDequeued() => Interlocked.Exchange(ref _isQueued, false);
 
-    /// <summary>Groups <see cref="Unsent"/> into responses. As in etcd, revisions from before the watch was created are sent in batches of
-    /// <see cref="MaxRevisions"/>. Each later revision has its own response, unless the stream is behind. A revision is split only if the client allows
-    /// fragments.</summary>
+    /// <summary>
+    /// Groups <see cref="Unsent"/> into responses. As in etcd, revisions from before the watch was created are sent in
+    /// batches of <see cref="MaxRevisions"/>. Each later revision has its own response, unless the stream is behind. A
+    /// revision is split only if the client allows fragments.
+    /// </summary>
     /// <param name="waitingWatches">How many watches of the stream have something to send, including this one.</param>
-    /// <param name="isEncoded">True for gRPC, where each event is encoded once and shared by all watches; false for JSON.</param>
+    /// <param name="isEncoded">
+    /// True for gRPC, where each event is encoded once and shared by all watches; false for JSON.
+    /// </param>
     public void AddEvents(WatchBatch batch, int waitingWatches, bool isEncoded)
     {
         List<WatchMessage> messages = Unsent!;
@@ -113,7 +139,8 @@ internal sealed class EtcdWatcher : IWatchListener
         foreach (WatchMessage message in messages)
         {
             // Many clients reject messages larger than 4 MiB, so a batch for a slow client must stay below that size.
-            bool isSeparate = message.Revision > _createdRevision && (!isBehind || bytes + message.Bytes > MaxFragmentBytes);
+            bool isSeparate =
+                message.Revision > _createdRevision && (!isBehind || bytes + message.Bytes > MaxFragmentBytes);
             if (events.Count > 0 && (isSeparate || revisions == MaxRevisions))
             {
                 EndResponse(isFragment: false);
@@ -156,7 +183,10 @@ internal sealed class EtcdWatcher : IWatchListener
 
     /// <summary>Encodes a change once, and caches the bytes for all other watches.</summary>
     private static byte[] Encode(WatchedChange change) =>
-        change.Encoded ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, ScratchFor(change));
+        change.Encoded ??= EtcdMarshaller<WatchResponse>.Encode(
+            new WatchResponse { Events = [ToEvent(change)] },
+            ScratchFor(change)
+        );
 
     private static ArrayBufferWriter<byte> ScratchFor(WatchedChange change)
     {
@@ -168,21 +198,23 @@ internal sealed class EtcdWatcher : IWatchListener
         return _scratch ??= new ArrayBufferWriter<byte>();
     }
 
-    private WatchResponse ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment) => new()
-    {
-        Header = Stream.Owner.Host.HeaderAt(Math.Max(_createdRevision, changes[^1].Item.ModRevision)),
-        WatchId = Id,
-        Fragment = isFragment,
-        EncodedEvents = isEncoded ? changes.ConvertAll(Encode) : null,
-        Events = isEncoded ? null : changes.ConvertAll(ToEvent),
-    };
-
-    private static Event ToEvent(WatchedChange change) => change.Item.Version == 0
-        ? new Event
+    private WatchResponse ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment) =>
+        new()
         {
-            Type = EventType.Delete,
-            Kv = new KeyValue { Key = change.Item.Key, ModRevision = change.Item.ModRevision },
-            PrevKv = change.Previous.ToMessage(),
-        }
-        : new Event { Kv = change.Item.ToMessage(), PrevKv = change.Previous.ToMessage() };
+            Header = Stream.Owner.Host.HeaderAt(Math.Max(_createdRevision, changes[^1].Item.ModRevision)),
+            WatchId = Id,
+            Fragment = isFragment,
+            EncodedEvents = isEncoded ? changes.ConvertAll(Encode) : null,
+            Events = isEncoded ? null : changes.ConvertAll(ToEvent),
+        };
+
+    private static Event ToEvent(WatchedChange change) =>
+        change.Item.Version == 0
+            ? new Event
+            {
+                Type = EventType.Delete,
+                Kv = new KeyValue { Key = change.Item.Key, ModRevision = change.Item.ModRevision },
+                PrevKv = change.Previous.ToMessage(),
+            }
+            : new Event { Kv = change.Item.ToMessage(), PrevKv = change.Previous.ToMessage() };
 }

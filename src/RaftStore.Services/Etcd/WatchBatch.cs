@@ -3,13 +3,20 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Services.Etcd;
 
-/// <summary>Responses for one stream that share their flushes. Each flush costs a thread switch, a TLS record and a system call.</summary>
+/// <summary>
+/// Responses for one stream that share their flushes. Each flush costs a thread switch, a TLS record and a system call.
+/// </summary>
 internal sealed class WatchBatch
 {
-    /// <summary>The connection's buffer gets about this many bytes between two flushes. Only a flush waits for a slow client.</summary>
+    /// <summary>
+    /// The connection's buffer gets about this many bytes between two flushes. Only a flush waits for a slow client.
+    /// </summary>
     private const int FlushBytes = 32 << 10;
 
-    /// <summary>A batch takes no further watch once its messages need this much memory. That is about two flushes of small events.</summary>
+    /// <summary>
+    /// A batch takes no further watch once its messages need this much memory. That is about two flushes of small
+    /// events.
+    /// </summary>
     private const int MaxMemoryBytes = 256 << 10;
 
     /// <summary>The approximate size of a response without its events, in bytes.</summary>

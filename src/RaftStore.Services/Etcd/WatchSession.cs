@@ -10,27 +10,41 @@ using AsyncExclusiveLock = DotNext.Threading.AsyncExclusiveLock;
 
 namespace RaftStore.Services.Etcd;
 
-/// <summary>One gRPC stream of watches. An idle watch is only an entry in a table. A watch with new changes joins a queue, and the responses of all queued
-/// watches are sent together. A watch that must wait for history or memory moves to a second queue, so that it does not hold up the others.</summary>
+/// <summary>
+/// One gRPC stream of watches. An idle watch is only an entry in a table. A watch with new changes joins a queue, and
+/// the responses of all queued watches are sent together. A watch that must wait for history or memory moves to a
+/// second queue, so that it does not hold up the others.
+/// </summary>
 internal sealed class WatchSession : IAsyncDisposable
 {
     /// <summary>The watch id in responses that concern either no watch or all watches.</summary>
     private const long NoWatch = -1;
 
-    /// <summary>The memory limit for past changes in one response, in bytes. A response may exceed this memory limit if it contains only one
-    /// revision.</summary>
+    /// <summary>
+    /// The memory limit for past changes in one response, in bytes. A response may exceed this memory limit if it
+    /// contains only one revision.
+    /// </summary>
     private const long MaxHistoryBytes = 32 << 20;
 
-    /// <summary>For how long further watches of the stream may rely on a quorum's confirmation, in milliseconds.</summary>
+    /// <summary>
+    /// For how long further watches of the stream may rely on a quorum's confirmation, in milliseconds.
+    /// </summary>
     private const int ConfirmReuseMs = 100;
 
-    /// <summary>How many watches are read or closed before other work gets a turn. That takes about a millisecond.</summary>
+    /// <summary>
+    /// How many watches are read or closed before other work gets a turn. That takes about a millisecond.
+    /// </summary>
     private const int WatchesPerTurn = 256;
 
-    /// <summary>The maximum number of ids to remember for watches that a compaction has ended. Some clients never cancel a compacted watch.</summary>
+    /// <summary>
+    /// The maximum number of ids to remember for watches that a compaction has ended. Some clients never cancel a
+    /// compacted watch.
+    /// </summary>
     private const int MaxCompacted = 10_000;
 
-    /// <summary>How long the stream of an unauthenticated client stays open. An unauthenticated client cannot create watches.</summary>
+    /// <summary>
+    /// How long the stream of an unauthenticated client stays open. An unauthenticated client cannot create watches.
+    /// </summary>
     private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
 
     private readonly ReplicaHost _host;
@@ -47,23 +61,35 @@ internal sealed class WatchSession : IAsyncDisposable
     /// <summary>The watches that may have something to send.</summary>
     private readonly WorkQueue<EtcdWatcher> _woken;
 
-    /// <summary>The watches that read history or wait for memory. They take turns, because only one could send its messages anyway.</summary>
+    /// <summary>
+    /// The watches that read history or wait for memory. They take turns, because only one could send its messages
+    /// anyway.
+    /// </summary>
     private readonly WorkQueue<EtcdWatcher> _catchingUp;
 
     private readonly Dictionary<long, EtcdWatcher> _watches = [];
 
-    /// <summary>As in etcd, a watch that was ended by a compaction keeps its id until the client cancels the watch.</summary>
+    /// <summary>
+    /// As in etcd, a watch that was ended by a compaction keeps its id until the client cancels the watch.
+    /// </summary>
     private readonly HashSet<long> _compacted = [];
 
-    /// <summary>The watches that have ended while they were catching up. They are closed when that read returns.</summary>
+    /// <summary>
+    /// The watches that have ended while they were catching up. They are closed when that read returns.
+    /// </summary>
     private readonly HashSet<EtcdWatcher> _ending = [];
 
     private readonly List<Task> _tasks = [];
 
-    /// <summary>Ends waits for memory. It is cancelled while <see cref="_ending"/> has watches, so that they soon release their permits.</summary>
+    /// <summary>
+    /// Ends waits for memory. It is cancelled while <see cref="_ending"/> has watches, so that they soon release their
+    /// permits.
+    /// </summary>
     private volatile CancellationTokenSource _interrupt = new();
 
-    /// <summary>Wakes a progress request when a watch may have caught up: its changes were sent, or the hub found none for it.</summary>
+    /// <summary>
+    /// Wakes a progress request when a watch may have caught up: its changes were sent, or the hub found none for it.
+    /// </summary>
     private readonly WakeSignal _caughtUp = new();
 
     private long _confirmedUntilMs = long.MinValue;
@@ -77,7 +103,13 @@ internal sealed class WatchSession : IAsyncDisposable
     private long _notifiedRevision;
     private volatile ExceptionDispatchInfo? _failure;
 
-    public WatchSession(ReplicaHost host, KvService store, WatchService watches, WatchCall call, IServerStreamWriter<WatchResponse> responses)
+    public WatchSession(
+        ReplicaHost host,
+        KvService store,
+        WatchService watches,
+        WatchCall call,
+        IServerStreamWriter<WatchResponse> responses
+    )
     {
         _host = host;
         _store = store;
@@ -139,7 +171,8 @@ internal sealed class WatchSession : IAsyncDisposable
             }
         }
 
-        // The locks have no waiters left, and hold no resource. Disposing of one formats a stack trace, which costs more than the rest of a stream.
+        // The locks have no waiters left, and hold no resource. Disposing of one formats a stack trace, which costs
+        // more than the rest of a stream.
         _end.Dispose();
         _interrupt.Dispose();
     }
@@ -163,7 +196,11 @@ internal sealed class WatchSession : IAsyncDisposable
             {
                 await SendAsync(batch => End(batch, new WatchResponse { WatchId = cancel.WatchId, Canceled = true }));
             }
-            else if (request.ProgressRequest is not null && _call.Service.Caller.Refusal is null && Interlocked.Increment(ref _progressRequests) == 1)
+            else if (
+                request.ProgressRequest is not null
+                && _call.Service.Caller.Refusal is null
+                && Interlocked.Increment(ref _progressRequests) == 1
+            )
             {
                 _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
                 _tasks.Add(ServeProgressRequestsAsync());
@@ -243,11 +280,16 @@ internal sealed class WatchSession : IAsyncDisposable
         return query is null ? "mvcc: watcher range is empty" : null;
     }
 
-    /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. If no quorum is reachable, the watch starts at this node's local
-    /// revision, as in etcd.</summary>
+    /// <summary>
+    /// Opens a watch. By default, the watch starts after all acknowledged writes. If no quorum is reachable, the watch
+    /// starts at this node's local revision, as in etcd.
+    /// </summary>
     private async ValueTask<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
-        if ((startRevision == 0 || _call.Service.Caller.IsAuthenticated) && NeedsConfirmation(_host.StartedReplica.Status))
+        if (
+            (startRevision == 0 || _call.Service.Caller.IsAuthenticated)
+            && NeedsConfirmation(_host.StartedReplica.Status)
+        )
         {
             bool isConfirmed = await _service.TryCatchUpAsync();
             _confirmedUntilMs = isConfirmed ? _host.Clock.NowMs + ConfirmReuseMs : long.MinValue;
@@ -257,16 +299,29 @@ internal sealed class WatchSession : IAsyncDisposable
         return await _service.WatchAsync(_call.Service, query, after, _owner);
     }
 
-    /// <summary>A quorum's confirmation costs more than the rest of a new watch. So a burst of watches shares one, while this node has applied every entry
-    /// that it knows of. At worst, such a watch also reports a write that another node had just acknowledged, as any watch in etcd may.</summary>
+    /// <summary>
+    /// A quorum's confirmation costs more than the rest of a new watch. So a burst of watches shares one, while this
+    /// node has applied every entry that it knows of. At worst, such a watch also reports a write that another node had
+    /// just acknowledged, as any watch in etcd may.
+    /// </summary>
     private bool NeedsConfirmation(NodeStatus status) =>
-        !status.IsLeaderless && (_host.Clock.NowMs >= _confirmedUntilMs || status.AppliedIndex < Math.Max(status.DurableIndex, status.CommitIndex));
+        !status.IsLeaderless
+        && (
+            _host.Clock.NowMs >= _confirmedUntilMs
+            || status.AppliedIndex < Math.Max(status.DurableIndex, status.CommitIndex)
+        );
 
-    /// <summary>Formats an error as Go's gRPC library does. jetcd relies on this format to detect an invalid token and log in again.</summary>
-    private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
+    /// <summary>
+    /// Formats an error as Go's gRPC library does. jetcd relies on this format to detect an invalid token and log in
+    /// again.
+    /// </summary>
+    private static string ReasonOf(RpcException error) =>
+        $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
     /// <summary>Assigns a watch its id, confirms it to the client, and reads for the first time.</summary>
-    /// <param name="stream">The source of the watch's events; null if the watch's start revision has been compacted.</param>
+    /// <param name="stream">
+    /// The source of the watch's events; null if the watch's start revision has been compacted.
+    /// </param>
     private void Add(WatchBatch batch, WatchCreateRequest request, WatchStream? stream)
     {
         if (request.WatchId != 0 && IsInUse(request.WatchId))
@@ -276,12 +331,28 @@ internal sealed class WatchSession : IAsyncDisposable
         }
 
         long id = request.WatchId != 0 ? request.WatchId : FreeId();
-        ResponseHeader header = request.StartRevision == 0 && stream is not null ? _host.HeaderAt(stream.Revision) : _host.Header();
-        batch.Add(new WatchResponse { Header = header, WatchId = id, Created = true });
+        ResponseHeader header =
+            request.StartRevision == 0 && stream is not null ? _host.HeaderAt(stream.Revision) : _host.Header();
+        batch.Add(
+            new WatchResponse
+            {
+                Header = header,
+                WatchId = id,
+                Created = true,
+            }
+        );
         if (stream is null)
         {
             KeepId(id);
-            batch.Add(new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = _host.StartedReplica.View!.WatchableRevision });
+            batch.Add(
+                new WatchResponse
+                {
+                    Header = header,
+                    WatchId = id,
+                    Canceled = true,
+                    CompactRevision = _host.StartedReplica.View!.WatchableRevision,
+                }
+            );
             return;
         }
 
@@ -312,13 +383,28 @@ internal sealed class WatchSession : IAsyncDisposable
     }
 
     private static WatchResponse Denial(EtcdWatcher watch, AccessDeniedException denied) =>
-        new() { WatchId = watch.Id, Canceled = true, CancelReason = ReasonOf(EtcdErrors.Of(denied)) };
+        new()
+        {
+            WatchId = watch.Id,
+            Canceled = true,
+            CancelReason = ReasonOf(EtcdErrors.Of(denied)),
+        };
 
-    /// <summary>The end of a login ends the whole stream instead: clients resume a broken stream, but never a cancelled watch.</summary>
-    private bool EndsOnlyTheWatch(AccessDeniedException denied) => denied.IsAuthenticated || !_call.Service.Caller.IsAuthenticated;
+    /// <summary>
+    /// The end of a login ends the whole stream instead: clients resume a broken stream, but never a cancelled watch.
+    /// </summary>
+    private bool EndsOnlyTheWatch(AccessDeniedException denied) =>
+        denied.IsAuthenticated || !_call.Service.Caller.IsAuthenticated;
 
     private WatchResponse Refusal(string reason) =>
-        new() { Header = _host.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
+        new()
+        {
+            Header = _host.Header(),
+            WatchId = NoWatch,
+            Created = true,
+            Canceled = true,
+            CancelReason = reason,
+        };
 
     /// <summary>Sends one batch for the watches that were woken.</summary>
     private async Task ServeWokenAsync()
@@ -455,7 +541,15 @@ internal sealed class WatchSession : IAsyncDisposable
         watch.Unsent = null;
         if (watch.Stream.ResumeAt > 0)
         {
-            End(batch, new WatchResponse { WatchId = watch.Id, Canceled = true, CompactRevision = watch.Stream.ResumeAt });
+            End(
+                batch,
+                new WatchResponse
+                {
+                    WatchId = watch.Id,
+                    Canceled = true,
+                    CompactRevision = watch.Stream.ResumeAt,
+                }
+            );
         }
         else if (watch.Stream.IsStalled)
         {
@@ -482,7 +576,10 @@ internal sealed class WatchSession : IAsyncDisposable
         }
     }
 
-    /// <summary>Requests that arrive while a notification is pending share the next one, because the pending one may have an older revision.</summary>
+    /// <summary>
+    /// Requests that arrive while a notification is pending share the next one, because the pending one may have an
+    /// older revision.
+    /// </summary>
     private async Task ServeProgressRequestsAsync()
     {
         try
@@ -498,8 +595,10 @@ internal sealed class WatchSession : IAsyncDisposable
         }
     }
 
-    /// <summary>Sends a progress notification. A progress notification tells the client that every watch on the stream has sent all changes up to the given
-    /// revision.</summary>
+    /// <summary>
+    /// Sends a progress notification. A progress notification tells the client that every watch on the stream has sent
+    /// all changes up to the given revision.
+    /// </summary>
     private async Task SendProgressAsync()
     {
         // Read only once, because the watches of a busy node may never be at the newest revision.
@@ -521,15 +620,21 @@ internal sealed class WatchSession : IAsyncDisposable
                 // With many watches, only the one that was behind is checked until it has caught up.
                 if (behind is null || behind.IsEnded || behind.Stream.IsHandled(revision))
                 {
-                    // Clients resume after the revision of a notification. A revision below a watch's start or last event would make them repeat events.
-                    revision = _watches.Values.Aggregate(Math.Max(requested, _sentRevision), (highest, watch) => Math.Max(highest, watch.StartRevision));
+                    // Clients resume after the revision of a notification. A revision below a watch's start or last
+                    // event would make them repeat events.
+                    revision = _watches.Values.Aggregate(Math.Max(requested, _sentRevision), (highest, watch) =>
+                        Math.Max(highest, watch.StartRevision)
+                    );
                     behind = _watches.Values.FirstOrDefault(watch => !watch.Stream.IsHandled(revision));
                 }
 
                 if (behind is null)
                 {
                     _notifiedRevision = revision;
-                    await _responses.WriteAsync(new WatchResponse { Header = _host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
+                    await _responses.WriteAsync(
+                        new WatchResponse { Header = _host.HeaderAt(revision), WatchId = NoWatch },
+                        _end.Token
+                    );
                     return;
                 }
             }
@@ -542,12 +647,21 @@ internal sealed class WatchSession : IAsyncDisposable
         }
     }
 
-    /// <summary>The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet.</summary>
+    /// <summary>
+    /// The read is linearizable while there is a leader, because the client may know of writes that this node has not
+    /// applied yet.
+    /// </summary>
     private async Task<long> ReadRevisionAsync()
     {
         while (true)
         {
-            ReadOutcome read = await _store.ReadAsync(_call.Service with { Audit = null }, new ReadConstraints(IsStale: IsLeaderless));
+            ReadOutcome read = await _store.ReadAsync(
+                _call.Service with
+                {
+                    Audit = null,
+                },
+                new ReadConstraints(IsStale: IsLeaderless)
+            );
             if (read.View is { } view)
             {
                 return view.Revision;

@@ -1,10 +1,13 @@
 namespace RaftStore.Services.Etcd;
 
 /// <summary>A queue whose consumer runs only while there are items. An empty queue has no task. Thread-safe.</summary>
-/// <param name="consume">Takes at least one item. The calls never overlap. Each starts on the thread pool, or on the
-/// <see cref="SynchronizationContext"/> of the queue's creator, so that a long queue takes turns with other work.</param>
+/// <param name="consume">
+/// Takes at least one item. The calls never overlap. Each starts on the thread pool, or on the
+/// <see cref="SynchronizationContext"/> of the queue's creator, so that a long queue takes turns with other work.
+/// </param>
 /// <param name="onFailure">Ends the queue's owner if the consumer throws. The waiting items are then dropped.</param>
-internal sealed class WorkQueue<T>(Supervisor supervisor, Func<Task> consume, Action<Exception> onFailure) : IThreadPoolWorkItem
+internal sealed class WorkQueue<T>(Supervisor supervisor, Func<Task> consume, Action<Exception> onFailure)
+    : IThreadPoolWorkItem
 {
     private readonly SynchronizationContext? _context = SynchronizationContext.Current;
 
@@ -56,7 +59,9 @@ internal sealed class WorkQueue<T>(Supervisor supervisor, Func<Task> consume, Ac
     {
         lock (_items)
         {
-            return _isRunning ? (_drained ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task : Task.CompletedTask;
+            return _isRunning
+                ? (_drained ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task
+                : Task.CompletedTask;
         }
     }
 

@@ -1,7 +1,9 @@
 namespace RaftStore.Services.Fairness;
 
-/// <summary>Limits the rate of work whose cost is known only afterwards. Each client has a leaky bucket, and the clients whose buckets are not empty share the
-/// rate equally. Thread-safe.</summary>
+/// <summary>
+/// Limits the rate of work whose cost is known only afterwards. Each client has a leaky bucket, and the clients whose
+/// buckets are not empty share the rate equally. Thread-safe.
+/// </summary>
 internal sealed class CostThrottle(TimeProvider time)
 {
     /// <summary>A client may owe this much without waiting, so an occasional costly request delays nothing.</summary>

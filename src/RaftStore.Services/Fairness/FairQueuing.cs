@@ -7,17 +7,23 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Fairness;
 
-/// <summary>Assigns the requests of all APIs to priority levels. Each priority level has a concurrency limit, measured in seats; a small request takes one
-/// seat. Thread-safe.</summary>
+/// <summary>
+/// Assigns the requests of all APIs to priority levels. Each priority level has a concurrency limit, measured in seats;
+/// a small request takes one seat. Thread-safe.
+/// </summary>
 /// <remarks>See <c>docs/overload.md</c> and ADR 35.</remarks>
 internal sealed partial class FairQueuing : IDisposable
 {
-    /// <summary>The lowest concurrency limit, in seats (a small request takes one seat). This limit admits enough small requests to fill one group commit,
-    /// which takes a few milliseconds to apply.</summary>
+    /// <summary>
+    /// The lowest concurrency limit, in seats (a small request takes one seat). This limit admits enough small requests
+    /// to fill one group commit, which takes a few milliseconds to apply.
+    /// </summary>
     private const long MinSeats = 256;
 
-    /// <summary>The highest concurrency limit, in seats (a small request takes one seat). This concurrency limit allows 150,000 small requests per second at a
-    /// commit latency of 200 ms.</summary>
+    /// <summary>
+    /// The highest concurrency limit, in seats (a small request takes one seat). This concurrency limit allows 150,000
+    /// small requests per second at a commit latency of 200 ms.
+    /// </summary>
     private const long MaxSeats = 32 << 10;
 
     /// <summary>A scan is charged one unit of cost for this much CPU time.</summary>
@@ -40,7 +46,11 @@ internal sealed partial class FairQueuing : IDisposable
         _settings = settings;
         _isEnabled = !settings.DisablesFairQueuing;
         _log = loggers.CreateLogger("RaftStore.Http");
-        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? host.ProcessorCount : int.MaxValue), host.Supervisor);
+        _scans = new PriorityLevel(
+            "scans",
+            AdaptiveLimit.Fixed(_isEnabled ? host.ProcessorCount : int.MaxValue),
+            host.Supervisor
+        );
         _operators = Adaptive("operators");
         _writes = Adaptive("writes");
         _reads = Adaptive("reads");
@@ -50,7 +60,16 @@ internal sealed partial class FairQueuing : IDisposable
         long ApplyTimeUs() => host.StartedReplica.Counters.ApplyTimeUs;
 
         PriorityLevel Adaptive(string name) =>
-            new(name, new AdaptiveLimit(MinSeats, MaxSeats, TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs), ApplyTimeUs), host.Supervisor)
+            new(
+                name,
+                new AdaptiveLimit(
+                    MinSeats,
+                    MaxSeats,
+                    TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs),
+                    ApplyTimeUs
+                ),
+                host.Supervisor
+            )
             {
                 MaxWaitingBytes = host.Budget.FairQueueBytes,
                 Background = _scans,
@@ -60,38 +79,68 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>All levels.</summary>
     public IReadOnlyList<PriorityLevel> Levels { get; }
 
-    /// <summary>The metered cost that this node's clients may put into the log in a second. The default is about a tenth of a core.</summary>
-    private long CostPerSecond => Math.Max(KvLimits.Default.MaxRequestCost, _host.StartedReplica.View?.Limits.MaxRequestCost ?? 0);
+    /// <summary>
+    /// The metered cost that this node's clients may put into the log in a second. The default is about a tenth of a
+    /// core.
+    /// </summary>
+    private long CostPerSecond =>
+        Math.Max(KvLimits.Default.MaxRequestCost, _host.StartedReplica.View?.Limits.MaxRequestCost ?? 0);
 
-    /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit allows it, and is queued
-    /// otherwise.</summary>
+    /// <summary>
+    /// Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit
+    /// allows it, and is queued otherwise.
+    /// </summary>
     /// <param name="cost">See <see cref="RequestCost"/>.</param>
-    /// <param name="bytes">The length of the command; 0 for a read. The queue counts only the bytes that need no permit of the memory budget.</param>
+    /// <param name="bytes">
+    /// The length of the command; 0 for a read. The queue counts only the bytes that need no permit of the memory
+    /// budget.
+    /// </param>
     public AdmissionTicket Admit(in ServiceCallContext call, long cost, int bytes)
     {
-        // The node's own writes are exempt from queuing. The node itself writes only to renew leases, or to clean up after a request that was already admitted.
+        // The node's own writes are exempt from queuing. The node itself writes only to renew leases, or to clean up
+        // after a request that was already admitted.
         if (!_isEnabled || call.Caller.Account == AuthAccount.ClusterNumber)
         {
             return default;
         }
 
-        bool isUrgent = call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
+        bool isUrgent =
+            call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
         PriorityLevel ordinary = bytes > 0 ? _writes : _reads;
         PriorityLevel level = isUrgent ? _operators : ordinary;
         int queuedBytes = Math.Min(bytes, MemoryBudget.FreeBytes);
 
-        // A costly request takes all seats, and pays the rest afterwards. If it had to pay in advance, it would never get its turn on a busy node.
+        // A costly request takes all seats, and pays the rest afterwards. If it had to pay in advance, it would never
+        // get its turn on a busy node.
         long seats = Math.Min(cost, level.Limit);
-        return new AdmissionTicket(level.TryTake(seats, out ConcurrencyPermit permit)
-            ? null : new QueuedRequest(level, FlowOf(call.Caller), seats) { Bytes = queuedBytes, MaxWaitMs = MaxWaitMs(call) }, permit, cost - seats);
+        return new AdmissionTicket(
+            level.TryTake(seats, out ConcurrencyPermit permit)
+                ? null
+                : new QueuedRequest(level, FlowOf(call.Caller), seats)
+                {
+                    Bytes = queuedBytes,
+                    MaxWaitMs = MaxWaitMs(call),
+                },
+            permit,
+            cost - seats
+        );
     }
 
-    /// <summary>Admits a transaction with ranges, once its client's earlier writes are within the client's share of <see cref="CostPerSecond"/>.</summary>
-    /// <remarks>Every node repeats such a write's comparisons, while the node that receives it has almost no other work with it. At that node's own pace, a
-    /// node that also serves clients would fall ever further behind.</remarks>
+    /// <summary>
+    /// Admits a transaction with ranges, once its client's earlier writes are within the client's share of
+    /// <see cref="CostPerSecond"/>.
+    /// </summary>
+    /// <remarks>
+    /// Every node repeats such a write's comparisons, while the node that receives it has almost no other work with it.
+    /// At that node's own pace, a node that also serves clients would fall ever further behind.
+    /// </remarks>
     /// <param name="call">A call with a fixed deadline.</param>
     /// <returns>A ticket that has its seats, or the error to respond with.</returns>
-    public async ValueTask<(AdmissionTicket Ticket, Problem? Problem)> AdmitAtRateAsync(ServiceCallContext call, long cost, int bytes)
+    public async ValueTask<(AdmissionTicket Ticket, Problem? Problem)> AdmitAtRateAsync(
+        ServiceCallContext call,
+        long cost,
+        int bytes
+    )
     {
         string client = FlowOf(call.Caller).Client;
         long giveUpMs = _host.Clock.NowMs + MaxWaitMs(call);
@@ -124,7 +173,10 @@ internal sealed partial class FairQueuing : IDisposable
         }
     }
 
-    /// <summary>Counts a write's <see cref="KvResult.Cost"/> against its client's rate. Call this before the write's ticket ends.</summary>
+    /// <summary>
+    /// Counts a write's <see cref="KvResult.Cost"/> against its client's rate. Call this before the write's ticket
+    /// ends.
+    /// </summary>
     public void Charge(in Caller caller, long cost)
     {
         if (_isEnabled && cost > 0)
@@ -133,8 +185,10 @@ internal sealed partial class FairQueuing : IDisposable
         }
     }
 
-    /// <summary>Waits until a long read may run its next time slice on the thread pool. The time slice ends when the caller next waits, so waiting for a slow
-    /// client does not count against the concurrency limit.</summary>
+    /// <summary>
+    /// Waits until a long read may run its next time slice on the thread pool. The time slice ends when the caller next
+    /// waits, so waiting for a slow client does not count against the concurrency limit.
+    /// </summary>
     public ScanTimeSlice NextTimeSlice(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
 
     /// <inheritdoc cref="NextTimeSlice(in Caller)"/>
@@ -145,8 +199,10 @@ internal sealed partial class FairQueuing : IDisposable
         return NextTimeSlice(call.Caller);
     }
 
-    /// <summary>Waits for a long read's first time slice. Unlike a later one, it may be refused. Call this method only before
-    /// the response has begun.</summary>
+    /// <summary>
+    /// Waits for a long read's first time slice. Unlike a later one, it may be refused. Call this method only before
+    /// the response has begun.
+    /// </summary>
     /// <returns>Null, or the error to respond with.</returns>
     public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call)
     {
@@ -164,10 +220,14 @@ internal sealed partial class FairQueuing : IDisposable
             LogRejected(_log, client, level, rejected.Level.Load.Rejected);
         }
 
-        string why = rejected.Rejection == QueueRejection.QueueFull
-            ? $"its queue for {level} is full, and {client} has more than its share of it"
-            : $"the request waited {rejected.BacklogMs} ms for the share of {client} in the queue for {level}";
-        return new Problem(ProblemType.RateLimited, $"This node is overloaded: {why}. This request changed nothing. Send fewer requests at once.")
+        string why =
+            rejected.Rejection == QueueRejection.QueueFull
+                ? $"its queue for {level} is full, and {client} has more than its share of it"
+                : $"the request waited {rejected.BacklogMs} ms for the share of {client} in the queue for {level}";
+        return new Problem(
+            ProblemType.RateLimited,
+            $"This node is overloaded: {why}. This request changed nothing. Send fewer requests at once."
+        )
         {
             // Assume that draining the queue takes as long as its oldest request has waited.
             RetryAfterSeconds = 1 + (int)(rejected.BacklogMs / 1000),
@@ -186,35 +246,53 @@ internal sealed partial class FairQueuing : IDisposable
     private static RequestFlowId FlowOf(in Caller caller) =>
         new(caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}", caller.Connection);
 
-    [LoggerMessage(1110, LogLevel.Warning,
-        "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
+    [LoggerMessage(
+        1110,
+        LogLevel.Warning,
+        "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting"
+    )]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
-    private Problem OverRate(string client, int waitMs) => new(ProblemType.RateLimited,
-        $"Writes through this node may cost {CostPerSecond} a second, and {client} has used up its share. This request changed nothing. "
-        + "Compare smaller ranges, or raise the setting requestCostMax.")
-    {
-        RetryAfterSeconds = 1 + (waitMs / 1000),
-    };
+    private Problem OverRate(string client, int waitMs) =>
+        new(
+            ProblemType.RateLimited,
+            $"Writes through this node may cost {CostPerSecond} a second, and {client} has used up its share. This request changed nothing. "
+                + "Compare smaller ranges, or raise the setting requestCostMax."
+        )
+        {
+            RetryAfterSeconds = 1 + (waitMs / 1000),
+        };
 
-    /// <summary>A request may wait in the queue for 3/4 of the time until its deadline. Without this margin, a write could be proposed just before its
-    /// deadline, and then time out with an unknown outcome.</summary>
-    private long MaxWaitMs(in ServiceCallContext call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
+    /// <summary>
+    /// A request may wait in the queue for 3/4 of the time until its deadline. Without this margin, a write could be
+    /// proposed just before its deadline, and then time out with an unknown outcome.
+    /// </summary>
+    private long MaxWaitMs(in ServiceCallContext call) =>
+        (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
-    /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>
-    private bool IsPoolIdle() => SynchronizationContext.Current is null && Thread.CurrentThread.IsThreadPoolThread
+    /// <summary>
+    /// True if the caller may continue on its pool thread without queuing, because no other work is waiting for a
+    /// thread.
+    /// </summary>
+    private bool IsPoolIdle() =>
+        SynchronizationContext.Current is null
+        && Thread.CurrentThread.IsThreadPoolThread
         && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
 
     private QueuedRequest Scan(in Caller caller, long? maxWaitMs) =>
         new(_scans, FlowOf(caller), cost: 1) { MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
 }
 
-/// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value represents a call that is exempt from queuing.</summary>
+/// <summary>
+/// The result of <see cref="FairQueuing.Admit"/>. The default value represents a call that is exempt from queuing.
+/// </summary>
 /// <param name="unpaidCost">The part of the estimated cost that exceeds the seats.</param>
 internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermit seats, long unpaidCost)
 {
-    /// <summary>The queued request, which the caller must await; null if the call was admitted at once. See <see cref="FairQueuing.Explain"/> for a
-    /// rejection.</summary>
+    /// <summary>
+    /// The queued request, which the caller must await; null if the call was admitted at once. See
+    /// <see cref="FairQueuing.Explain"/> for a rejection.
+    /// </summary>
     public QueuedRequest? Queued => queued;
 
     private ConcurrencyPermit Seats => queued?.Seats ?? seats;
@@ -225,13 +303,17 @@ internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermi
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
     /// <param name="extraCost">See <see cref="RequestCost.SeatsOf"/>.</param>
-    public void End(bool hasSucceeded, long extraCost = 0) => Seats.Release(hasSucceeded, Math.Max(unpaidCost, extraCost));
+    public void End(bool hasSucceeded, long extraCost = 0) =>
+        Seats.Release(hasSucceeded, Math.Max(unpaidCost, extraCost));
 
     /// <summary>Releases the seats of a call that has done nothing, in place of <see cref="End"/>.</summary>
     public void Cancel() => Seats.Release(isSample: false);
 }
 
-/// <summary>The result of <see cref="FairQueuing.NextTimeSlice(in Caller)"/>. Await it once. A <c>default</c> instance is already completed.</summary>
+/// <summary>
+/// The result of <see cref="FairQueuing.NextTimeSlice(in Caller)"/>. Await it once. A <c>default</c> instance is
+/// already completed.
+/// </summary>
 internal readonly struct ScanTimeSlice(QueuedRequest? queued) : ICriticalNotifyCompletion
 {
     /// <summary>Used by <c>await</c>.</summary>

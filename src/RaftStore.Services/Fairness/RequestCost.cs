@@ -5,12 +5,16 @@ namespace RaftStore.Services.Fairness;
 /// <summary>Computes the cost of a write, in the seats of fair queuing. Writing one small key costs one seat.</summary>
 internal static class RequestCost
 {
-    /// <summary>A write costs one seat (the unit of concurrency in fair queuing) for this many bytes. Copying, replicating and syncing this many bytes takes
-    /// about as long as applying one key.</summary>
+    /// <summary>
+    /// A write costs one seat (the unit of concurrency in fair queuing) for this many bytes. Copying, replicating and
+    /// syncing this many bytes takes about as long as applying one key.
+    /// </summary>
     private const int BytesPerSeat = 2 << 10;
 
-    /// <summary>The cost of a range, apart from its keys: the range is counted, and a short result is copied while the entry is applied. Even at the lowest
-    /// concurrency limit, four small ranges can run at once.</summary>
+    /// <summary>
+    /// The cost of a range, apart from its keys: the range is counted, and a short result is copied while the entry is
+    /// applied. Even at the lowest concurrency limit, four small ranges can run at once.
+    /// </summary>
     private const int RangeSeats = 64;
 
     /// <summary>A node can delete about this many keys of a range in the time that it serves one put.</summary>
@@ -19,7 +23,8 @@ internal static class RequestCost
     /// <summary>Estimates the cost before the command is proposed.</summary>
     /// <param name="bytes">The length of the encoded command.</param>
     public static long Estimate<TCommand>(int bytes)
-        where TCommand : IKvCommand, allows ref struct => (typeof(TCommand) == typeof(DeleteRangeCommand) ? RangeSeats : 1) + (bytes / BytesPerSeat);
+        where TCommand : IKvCommand, allows ref struct =>
+        (typeof(TCommand) == typeof(DeleteRangeCommand) ? RangeSeats : 1) + (bytes / BytesPerSeat);
 
     /// <inheritdoc cref="Estimate{TCommand}"/>
     public static long Estimate(KvTransaction transaction, int bytes) =>

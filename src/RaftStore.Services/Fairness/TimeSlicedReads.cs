@@ -3,7 +3,10 @@ using RaftStore.Kv.Mvcc;
 namespace RaftStore.Services.Fairness;
 
 /// <summary>Reads from a <see cref="RangeCursor"/>, and takes turns with other requests.</summary>
-/// <remarks>Each method takes the function that waits for the next time slice. It ends the read with an exception if the client has left.</remarks>
+/// <remarks>
+/// Each method takes the function that waits for the next time slice. It ends the read with an exception if the client
+/// has left.
+/// </remarks>
 internal static class TimeSlicedReads
 {
     /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>
@@ -19,7 +22,11 @@ internal static class TimeSlicedReads
     }
 
     /// <inheritdoc cref="RangeCursor.Visit"/>
-    public static async ValueTask<bool> VisitAsync(this RangeCursor cursor, Func<ScanTimeSlice> nextSlice, ItemVisitor visitor)
+    public static async ValueTask<bool> VisitAsync(
+        this RangeCursor cursor,
+        Func<ScanTimeSlice> nextSlice,
+        ItemVisitor visitor
+    )
     {
         while (!cursor.VisitSlice(visitor))
         {

@@ -13,13 +13,21 @@ using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Services.Health;
 
-/// <summary>The one definition of a node's health (ADR 55). The probes, systemd, <c>kvctl</c>, the dashboard and the metrics all read it.
-/// Thread-safe.</summary>
+/// <summary>
+/// The one definition of a node's health (ADR 55). The probes, systemd, <c>kvctl</c>, the dashboard and the metrics all
+/// read it. Thread-safe.
+/// </summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class HealthService(
-    NodeService node, ServerSettings settings, Authenticator authenticator, Authorizer permissions, IssuerKeys issuers, AuditLog? audit = null,
-    BackupScheduler? backups = null)
+    NodeService node,
+    ServerSettings settings,
+    Authenticator authenticator,
+    Authorizer permissions,
+    IssuerKeys issuers,
+    AuditLog? audit = null,
+    BackupScheduler? backups = null
+)
 {
     /// <summary>The check that fails while the node cannot serve even stale reads.</summary>
     public const string SerializableRead = "serializable_read";
@@ -27,7 +35,9 @@ internal sealed class HealthService(
     /// <summary>The check that fails while the node reaches no quorum.</summary>
     public const string LinearizableRead = "linearizable_read";
 
-    /// <summary>How long a probe waits for other nodes, in milliseconds. It is short, because probes time out quickly.</summary>
+    /// <summary>
+    /// How long a probe waits for other nodes, in milliseconds. It is short, because probes time out quickly.
+    /// </summary>
     public const int ProbeTimeoutMs = 1000;
 
     /// <summary>An SSD syncs within a few milliseconds, and a cloud volume within about ten.</summary>
@@ -45,48 +55,112 @@ internal sealed class HealthService(
     /// <summary>A few queued requests of one client are normal during a burst.</summary>
     private const int ManyQueued = 10;
 
-    private const string FreeMemory = "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory.";
+    private const string FreeMemory =
+        "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory.";
 
-    private const string MakeSpace = "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
+    private const string MakeSpace =
+        "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
         + "--quota also counts the history, until you compact it.";
 
-    private const string CorrectAddresses = "Find out which cluster has your data. Stop the nodes of the other, or correct the addresses. "
+    private const string CorrectAddresses =
+        "Find out which cluster has your data. Stop the nodes of the other, or correct the addresses. "
         + "See 'Another cluster' in docs/health.md.";
 
     private readonly DateTime _startTime = node.Host.Time.GetUtcNow().UtcDateTime;
 
-    /// <summary>All checks, the gravest first. Those that etcd 3.5.30 has too keep its names. To add a check, add a row here and in
-    /// <c>docs/health.md</c>.</summary>
-    public IReadOnlyList<HealthCheck> Checks => field ??=
-    [
-        new("data_corruption", OutOfService, FindCorruption, "Keep its data directory, report this, and replace it with kvctl member replace. "
-            + "A read replica needs only an empty directory. If no member can lead, use raftstore recover. "
-            + "See 'A node whose state differs' in docs/troubleshooting.md."),
-        new(SerializableRead, OutOfService, FindMissingState, "If this lasts, read its log."),
-        new("files", OutOfService, FindLostFiles, "Do not stop the node. If it cannot write its files again, save its state with kvctl snapshot save "
-            + $"rescue.snap --consistency stale --endpoints {settings.Advertise}. See 'Files have vanished' in docs/troubleshooting.md."),
-        new("cluster_id", OutOfService, () => FindForeignNodes(isOutnumbered: true), CorrectAddresses),
-        new(LinearizableRead, OutOfService, FindMissingQuorum,
-            "Start the voters that are down. Check the network between the peer addresses, the peer certificates, and its log."),
-        new("commit", OutOfService, FindStalledCommit,
-            "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST)."),
-        new("disk_io", Degraded, FindStuckDisk, "Look for errors in dmesg, and check that the volume is attached. If the disk is broken, replace the member."),
-        new("disk_space", Degraded, FindFullDisk, "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory."),
-        new("memory", Degraded, FindLowMemory, FreeMemory),
-        new("quota", Degraded, FindFullStore, $"{MakeSpace} If the cluster is read-only, then run kvctl settings set readOnly=0."),
-        new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
-        new("audit_log", Warning, FindAuditFailure, "Check its path, its permissions, and its disk or its reader. The node resumes by itself."),
-        new("backups", Warning, FindFailingBackups,
-            "Check that the target is reachable and has space, that the credentials are valid, and that --backup-rate lets a backup finish within "
-            + "--backup-interval. Meanwhile, run kvctl snapshot save."),
-        new("certificates", Warning, FindBadCertificate,
-            "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/tls.md."),
-        new("node_user", Warning, FindMissingNodeUser,
-            "Add a user with --no-password and the permission members for its peer certificate, or give it --join-token-file. See 'Nodes' in docs/users.md."),
-        new("issuers", Warning, FindFailingIssuers,
-            "Logins go on with the stored keys, but new keys do not work, and withdrawn ones do not stop. Check the issuer, its URL and its CA."),
-        new("jobs", Warning, FindFailingJobs, "The node starts it again by itself. Please report the stack trace in its log. If this lasts, restart the node."),
-    ];
+    /// <summary>
+    /// All checks, the gravest first. Those that etcd 3.5.30 has too keep its names. To add a check, add a row here and
+    /// in <c>docs/health.md</c>.
+    /// </summary>
+    public IReadOnlyList<HealthCheck> Checks =>
+        field ??= [
+            new(
+                "data_corruption",
+                OutOfService,
+                FindCorruption,
+                "Keep its data directory, report this, and replace it with kvctl member replace. "
+                    + "A read replica needs only an empty directory. If no member can lead, use raftstore recover. "
+                    + "See 'A node whose state differs' in docs/troubleshooting.md."
+            ),
+            new(SerializableRead, OutOfService, FindMissingState, "If this lasts, read its log."),
+            new(
+                "files",
+                OutOfService,
+                FindLostFiles,
+                "Do not stop the node. If it cannot write its files again, save its state with kvctl snapshot save "
+                    + $"rescue.snap --consistency stale --endpoints {settings.Advertise}. See 'Files have vanished' in docs/troubleshooting.md."
+            ),
+            new("cluster_id", OutOfService, () => FindForeignNodes(isOutnumbered: true), CorrectAddresses),
+            new(
+                LinearizableRead,
+                OutOfService,
+                FindMissingQuorum,
+                "Start the voters that are down. Check the network between the peer addresses, the peer certificates, and its log."
+            ),
+            new(
+                "commit",
+                OutOfService,
+                FindStalledCommit,
+                "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST)."
+            ),
+            new(
+                "disk_io",
+                Degraded,
+                FindStuckDisk,
+                "Look for errors in dmesg, and check that the volume is attached. If the disk is broken, replace the member."
+            ),
+            new(
+                "disk_space",
+                Degraded,
+                FindFullDisk,
+                "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory."
+            ),
+            new("memory", Degraded, FindLowMemory, FreeMemory),
+            new(
+                "quota",
+                Degraded,
+                FindFullStore,
+                $"{MakeSpace} If the cluster is read-only, then run kvctl settings set readOnly=0."
+            ),
+            new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
+            new(
+                "audit_log",
+                Warning,
+                FindAuditFailure,
+                "Check its path, its permissions, and its disk or its reader. The node resumes by itself."
+            ),
+            new(
+                "backups",
+                Warning,
+                FindFailingBackups,
+                "Check that the target is reachable and has space, that the credentials are valid, and that --backup-rate lets a backup finish within "
+                    + "--backup-interval. Meanwhile, run kvctl snapshot save."
+            ),
+            new(
+                "certificates",
+                Warning,
+                FindBadCertificate,
+                "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/tls.md."
+            ),
+            new(
+                "node_user",
+                Warning,
+                FindMissingNodeUser,
+                "Add a user with --no-password and the permission members for its peer certificate, or give it --join-token-file. See 'Nodes' in docs/users.md."
+            ),
+            new(
+                "issuers",
+                Warning,
+                FindFailingIssuers,
+                "Logins go on with the stored keys, but new keys do not work, and withdrawn ones do not stop. Check the issuer, its URL and its CA."
+            ),
+            new(
+                "jobs",
+                Warning,
+                FindFailingJobs,
+                "The node starts it again by itself. Please report the stack trace in its log. If this lasts, restart the node."
+            ),
+        ];
 
     private DateTime Now => node.Host.Time.GetUtcNow().UtcDateTime;
 
@@ -94,8 +168,10 @@ internal sealed class HealthService(
     /// <param name="showsDetails">False for a caller who may not see paths and addresses.</param>
     public List<HealthProblem> FindProblems(bool showsDetails) => Run(Checks, showsDetails);
 
-    /// <summary>What is fine on a developer's machine, but a risk in production. These rows are not among <see cref="Checks"/>, so they fail no probe and fire
-    /// no alert. Never waits.</summary>
+    /// <summary>
+    /// What is fine on a developer's machine, but a risk in production. These rows are not among <see cref="Checks"/>,
+    /// so they fail no probe and fire no alert. Never waits.
+    /// </summary>
     /// <param name="status">The status that this node is about to report.</param>
     /// <param name="showsDetails">False for a caller who may not see paths and addresses.</param>
     public List<HealthProblem> FindAdvice(Contracts.NodeStatus status, bool showsDetails)
@@ -107,45 +183,97 @@ internal sealed class HealthService(
         long syncUs = status.SyncLatency!.P99Us;
         HealthCheck[] rows =
         [
-            Advise("sync", syncUs > SlowSyncUs, $"The node needs {syncUs / 1000} ms to sync its log (99th percentile), and writes wait for a majority's syncs",
-                "Put the data directory on an SSD, and keep other heavy writers off that disk. iostat -x 1 shows its load."),
-            Advise("limits", connections.Open >= connections.Limit * HighUse, $"The node has {connections.Open} of {connections.Limit} client connections",
-                $"Look for a client that leaks connections, or raise its {limit}."),
-            Advise("limits", lacksFiles, $"The node may open too few files, so it allows only {connections.Limit} client connections",
-                $"Raise its {limit} to 65536, and restart it."),
-            new("limits", Warning, () => FindGreedyClient(status),
-                "Other clients still get their share. Make that client send fewer requests at once, or see docs/overload.md."),
-            Advise("memory", status.HasMemory == true && memory.UsedBytes >= memory.LimitBytes * HighMemoryUse,
-                $"The node uses {memory.UsedBytes >> 20} MiB of its memory budget of {memory.LimitBytes >> 20}", FreeMemory),
-            Advise("memory", node.IsReadReplica && memory.MaxQuotaBytes < status.Quota?.LimitBytes * HighUse,
+            Advise(
+                "sync",
+                syncUs > SlowSyncUs,
+                $"The node needs {syncUs / 1000} ms to sync its log (99th percentile), and writes wait for a majority's syncs",
+                "Put the data directory on an SSD, and keep other heavy writers off that disk. iostat -x 1 shows its load."
+            ),
+            Advise(
+                "limits",
+                connections.Open >= connections.Limit * HighUse,
+                $"The node has {connections.Open} of {connections.Limit} client connections",
+                $"Look for a client that leaks connections, or raise its {limit}."
+            ),
+            Advise(
+                "limits",
+                lacksFiles,
+                $"The node may open too few files, so it allows only {connections.Limit} client connections",
+                $"Raise its {limit} to 65536, and restart it."
+            ),
+            new(
+                "limits",
+                Warning,
+                () => FindGreedyClient(status),
+                "Other clients still get their share. Make that client send fewer requests at once, or see docs/overload.md."
+            ),
+            Advise(
+                "memory",
+                status.HasMemory == true && memory.UsedBytes >= memory.LimitBytes * HighMemoryUse,
+                $"The node uses {memory.UsedBytes >> 20} MiB of its memory budget of {memory.LimitBytes >> 20}",
+                FreeMemory
+            ),
+            Advise(
+                "memory",
+                node.IsReadReplica && memory.MaxQuotaBytes < status.Quota?.LimitBytes * HighUse,
                 "The read replica has too little memory for the quota. It stops serving if the store outgrows it",
-                "Restart it with as much --max-memory as the voters have."),
-            new("certificates", Warning, () => FindPlaintext(status), "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/tls.md."),
+                "Restart it with as much --max-memory as the voters have."
+            ),
+            new(
+                "certificates",
+                Warning,
+                () => FindPlaintext(status),
+                "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/tls.md."
+            ),
         ];
         HealthCheck[] restricted =
         [
             Advise("limits", IsStoreFilling(), "The store uses 80 % of its quota, or more", MakeSpace),
-            Advise("limits", node.View?.Table<QuotasView>().All.Any(IsNearlyFull) == true, "A prefix is at or near its quota",
-                "See kvctl quota list. Delete keys under the prefix, or raise its quota with kvctl quota set."),
-            Advise("backups", backups is null, "Automatic backups are off",
-                "Start every member with the same --backup-to. Replication does not protect against a mistaken delete."),
-            Advise("backups", status.Role == "leader" && backups is { LastSuccess: null }, "No backup has succeeded yet",
-                "Look for the reason in its log. Meanwhile, run kvctl snapshot save."),
+            Advise(
+                "limits",
+                node.View?.Table<QuotasView>().All.Any(IsNearlyFull) == true,
+                "A prefix is at or near its quota",
+                "See kvctl quota list. Delete keys under the prefix, or raise its quota with kvctl quota set."
+            ),
+            Advise(
+                "backups",
+                backups is null,
+                "Automatic backups are off",
+                "Start every member with the same --backup-to. Replication does not protect against a mistaken delete."
+            ),
+            Advise(
+                "backups",
+                status.Role == "leader" && backups is { LastSuccess: null },
+                "No backup has succeeded yet",
+                "Look for the reason in its log. Meanwhile, run kvctl snapshot save."
+            ),
         ];
         if (!showsDetails)
         {
-            restricted = [Advise("permissions", node.View is not null, "Quotas and backups were not checked", "Use an account with the permission metrics.")];
+            restricted =
+            [
+                Advise(
+                    "permissions",
+                    node.View is not null,
+                    "Quotas and backups were not checked",
+                    "Use an account with the permission metrics."
+                ),
+            ];
         }
 
         return Run([.. rows, .. restricted], showsDetails);
 
-        static HealthCheck Advise(string name, bool applies, string text, string remedy) => new(name, Warning, () => applies ? new(text) : null, remedy);
+        static HealthCheck Advise(string name, bool applies, string text, string remedy) =>
+            new(name, Warning, () => applies ? new(text) : null, remedy);
     }
 
     /// <summary>True if no check takes the node out of service now. Never waits.</summary>
     public bool IsInService() => Checks.All(check => check.Impact != OutOfService || check.Find() is null);
 
-    /// <summary>Runs a check for a probe. A probe may wait, so it tries a linearizable read, and does not rely on the last heartbeat.</summary>
+    /// <summary>
+    /// Runs a check for a probe. A probe may wait, so it tries a linearizable read, and does not rely on the last
+    /// heartbeat.
+    /// </summary>
     /// <returns>Null if the check passes.</returns>
     public async ValueTask<HealthFault?> ProbeAsync(HealthCheck check)
     {
@@ -160,7 +288,9 @@ internal sealed class HealthService(
         }
 
         RefusalReason refusal = await node.ConfirmReadAsync(ProbeTimeoutMs);
-        return OutcomeMapper.OfRead(refusal) is { } problem ? FindMissingQuorum() ?? new HealthFault(problem.Detail) : null;
+        return OutcomeMapper.OfRead(refusal) is { } problem
+            ? FindMissingQuorum() ?? new HealthFault(problem.Detail)
+            : null;
     }
 
     /// <summary>Probes the checks that take a node out of service.</summary>
@@ -193,22 +323,39 @@ internal sealed class HealthService(
         return problems;
     }
 
-    private static HealthFault? FindGreedyClient(Contracts.NodeStatus status) => status.Queued is [{ Waiting: >= ManyQueued } most, ..]
-        ? new("The node is overloaded", $"{most.Waiting} requests of {most.Client} wait in its queue for {most.Level}") : null;
+    private static HealthFault? FindGreedyClient(Contracts.NodeStatus status) =>
+        status.Queued is [{ Waiting: >= ManyQueued } most, ..]
+            ? new(
+                "The node is overloaded",
+                $"{most.Waiting} requests of {most.Client} wait in its queue for {most.Level}"
+            )
+            : null;
 
-    private static bool IsNearlyFull(PrefixQuota quota) => quota.UsedBytes >= quota.MaxBytes * HighPrefixUse || quota.UsedKeys >= quota.MaxKeys * HighPrefixUse;
+    private static bool IsNearlyFull(PrefixQuota quota) =>
+        quota.UsedBytes >= quota.MaxBytes * HighPrefixUse || quota.UsedKeys >= quota.MaxKeys * HighPrefixUse;
 
     /// <summary>A fuller store fails the check <c>quota</c>.</summary>
-    private bool IsStoreFilling() => node.View is { } view && QuotaUsage.Of(view, settings.QuotaBytes) is { Percent: >= HighUse * 100, IsNearlyFull: false };
+    private bool IsStoreFilling() =>
+        node.View is { } view
+        && QuotaUsage.Of(view, settings.QuotaBytes) is { Percent: >= HighUse * 100, IsNearlyFull: false };
 
     private HealthFault? FindPlaintext(Contracts.NodeStatus status)
     {
         List<string> exposed = [];
         Member? self = node.Members?.Find(node.Id);
-        foreach ((string purpose, string? url) in new[] { ("clients", self?.ClientAddress), ("nodes", $"tcp://{self?.PeerAddress}") })
+        foreach (
+            (string purpose, string? url) in new[]
+            {
+                ("clients", self?.ClientAddress),
+                ("nodes", $"tcp://{self?.PeerAddress}"),
+            }
+        )
         {
-            if (Uri.TryCreate(url, UriKind.Absolute, out Uri? address) && address is { Host.Length: > 0, IsLoopback: false }
-                && status.Certificates!.All(one => one.For != purpose))
+            if (
+                Uri.TryCreate(url, UriKind.Absolute, out Uri? address)
+                && address is { Host.Length: > 0, IsLoopback: false }
+                && status.Certificates!.All(one => one.For != purpose)
+            )
             {
                 exposed.Add($"{purpose} at {address.Authority}");
             }
@@ -218,7 +365,9 @@ internal sealed class HealthService(
     }
 
     private HealthFault? FindCorruption() =>
-        node.StatusOrNull?.Divergence is null ? null : new("The node is quarantined, because its state differs from the others'");
+        node.StatusOrNull?.Divergence is null
+            ? null
+            : new("The node is quarantined, because its state differs from the others'");
 
     private HealthFault? FindMissingState()
     {
@@ -234,7 +383,9 @@ internal sealed class HealthService(
 
         if (status.Loading is { } loading)
         {
-            return new($"The node is loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB");
+            return new(
+                $"The node is loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB"
+            );
         }
 
         if (!node.Host.ForeignNodes.IsKnown)
@@ -245,12 +396,19 @@ internal sealed class HealthService(
         return node.ReadReplicaProblem is { } problem ? new(problem.Detail) : null;
     }
 
-    private HealthFault? FindLostFiles() => node.StatusOrNull?.LostFiles switch
-    {
-        null => null,
-        { Obstacle: null } lost => new("Files have vanished from the data directory, and the node is writing them again", lost.Path),
-        var lost => new("Files have vanished from the data directory, and the node cannot write them again", lost.Obstacle),
-    };
+    private HealthFault? FindLostFiles() =>
+        node.StatusOrNull?.LostFiles switch
+        {
+            null => null,
+            { Obstacle: null } lost => new(
+                "Files have vanished from the data directory, and the node is writing them again",
+                lost.Path
+            ),
+            var lost => new(
+                "Files have vanished from the data directory, and the node cannot write them again",
+                lost.Obstacle
+            ),
+        };
 
     private HealthFault? FindForeignNodes(bool isOutnumbered)
     {
@@ -263,7 +421,13 @@ internal sealed class HealthService(
         string text = isOutnumbered
             ? "Another cluster runs at the addresses of this node's peers, so clients may get different answers"
             : "A node of another cluster runs at a peer's address";
-        return new(text, string.Join(", ", found.Nodes.Select(other => $"{other.Name} at {other.Address} is in cluster {other.Cluster}")));
+        return new(
+            text,
+            string.Join(
+                ", ",
+                found.Nodes.Select(other => $"{other.Name} at {other.Address} is in cluster {other.Cluster}")
+            )
+        );
     }
 
     /// <summary>A node without a usable state cannot serve reads either, but another check says why.</summary>
@@ -281,20 +445,29 @@ internal sealed class HealthService(
 
         if (status.FreshAsOfMs < 0)
         {
-            return node.Counters.ConfirmedReads == 0 ? new("The node has not caught up with its leader since it started") : null;
+            return node.Counters.ConfirmedReads == 0
+                ? new("The node has not caught up with its leader since it started")
+                : null;
         }
 
-        bool isBehind = node.Clock.NowMs - status.FreshAsOfMs > settings.MaxElectionTimeoutMs + settings.RequestTimeoutMs;
+        bool isBehind =
+            node.Clock.NowMs - status.FreshAsOfMs > settings.MaxElectionTimeoutMs + settings.RequestTimeoutMs;
         return isBehind ? new("The node is so far behind its leader that requests time out") : null;
     }
 
     /// <summary>A read needs only heartbeats, so it succeeds even if no entry reaches a majority.</summary>
-    private HealthFault? FindStalledCommit() => node.StatusOrNull is { IsCommitStalled: true } status
-        ? new($"The commit index stands still at {status.CommitIndex}, because the leader's entries reach no majority") : null;
+    private HealthFault? FindStalledCommit() =>
+        node.StatusOrNull is { IsCommitStalled: true } status
+            ? new(
+                $"The commit index stands still at {status.CommitIndex}, because the leader's entries reach no majority"
+            )
+            : null;
 
     /// <summary>A node without its files holds its writes back, although its disk works.</summary>
     private HealthFault? FindStuckDisk() =>
-        node.StatusOrNull is { IsDiskStuck: true, LostFiles: null } ? new("The disk is stuck. Writes need working disks on a majority") : null;
+        node.StatusOrNull is { IsDiskStuck: true, LostFiles: null }
+            ? new("The disk is stuck. Writes need working disks on a majority")
+            : null;
 
     private HealthFault? FindFullDisk()
     {
@@ -304,11 +477,18 @@ internal sealed class HealthService(
             return null;
         }
 
-        return new("The disk is full", status.DiskShortage is { } disk ? $"it has {disk.FreeBytes >> 20} MiB free, and needs {disk.NeededBytes >> 20}" : null);
+        return new(
+            "The disk is full",
+            status.DiskShortage is { } disk
+                ? $"it has {disk.FreeBytes >> 20} MiB free, and needs {disk.NeededBytes >> 20}"
+                : null
+        );
     }
 
     private HealthFault? FindLowMemory() =>
-        node.StatusOrNull is { HasMemory: false } ? new("The node is short of memory. As leader, it refuses puts") : null;
+        node.StatusOrNull is { HasMemory: false }
+            ? new("The node is short of memory. As leader, it refuses puts")
+            : null;
 
     private HealthFault? FindFullStore()
     {
@@ -326,10 +506,13 @@ internal sealed class HealthService(
         return quota.IsNearlyFull ? new("The store is full or nearly full. At its quota, puts are refused") : null;
     }
 
-    private HealthFault? FindAuditFailure() => audit?.Failure is { } failure ? new("The audit log fails", failure) : null;
+    private HealthFault? FindAuditFailure() =>
+        audit?.Failure is { } failure ? new("The audit log fails", failure) : null;
 
-    /// <summary>A backup takes time, and a change of the leader may interrupt it, so only the second missed backup counts. A follower hears of a
-    /// backup only when it lists the target.</summary>
+    /// <summary>
+    /// A backup takes time, and a change of the leader may interrupt it, so only the second missed backup counts. A
+    /// follower hears of a backup only when it lists the target.
+    /// </summary>
     private HealthFault? FindFailingBackups()
     {
         if (backups is null)
@@ -343,24 +526,40 @@ internal sealed class HealthService(
         }
 
         TimeSpan age = Now - (backups.LastSuccess ?? _startTime);
-        return age.TotalMilliseconds > (2.0 * settings.BackupIntervalMs) + backups.PollMs ? new("There is no backup from the last two intervals") : null;
+        return age.TotalMilliseconds > (2.0 * settings.BackupIntervalMs) + backups.PollMs
+            ? new("There is no backup from the last two intervals")
+            : null;
     }
 
     /// <summary>A node needs its user only once it has lost its disk, which is a bad moment to find out.</summary>
     private HealthFault? FindMissingNodeUser()
     {
-        if (!settings.Rejoins || settings.JoinTokenFile is not null || permissions.Rules is not { IsEnabled: true } rules)
+        if (
+            !settings.Rejoins
+            || settings.JoinTokenFile is not null
+            || permissions.Rules is not { IsEnabled: true } rules
+        )
         {
             return null;
         }
 
-        Caller self = authenticator.Identify(anonymous: default, rules, node.PeerCertificates?.Current.Certificate.TargetCertificate);
+        Caller self = authenticator.Identify(
+            anonymous: default,
+            rules,
+            node.PeerCertificates?.Current.Certificate.TargetCertificate
+        );
         Problem? refusal = permissions.Check(new ServiceCallContext(self, RequiredPermission.Members), rules);
-        return refusal is null ? null : new("The node could not rejoin after losing its disk, because it has no user that may change the members");
+        return refusal is null
+            ? null
+            : new(
+                "The node could not rejoin after losing its disk, because it has no user that may change the members"
+            );
     }
 
     private HealthFault? FindFailingIssuers() =>
-        string.Join(' ', issuers.Failures) is { Length: > 0 } failures ? new("The keys of an issuer cannot be refreshed", failures) : null;
+        string.Join(' ', issuers.Failures) is { Length: > 0 } failures
+            ? new("The keys of an issuer cannot be refreshed", failures)
+            : null;
 
     private HealthFault? FindFailingJobs()
     {
@@ -371,7 +570,10 @@ internal sealed class HealthService(
         }
 
         string names = string.Join(", ", failures.Select(failure => failure.Job.Name));
-        return new($"A background job has failed ({names})", string.Join("; ", failures.Select(failure => failure.Error.ReplaceLineEndings(" ").TrimEnd('.'))));
+        return new(
+            $"A background job has failed ({names})",
+            string.Join("; ", failures.Select(failure => failure.Error.ReplaceLineEndings(" ").TrimEnd('.')))
+        );
     }
 
     private HealthFault? FindBadCertificate()

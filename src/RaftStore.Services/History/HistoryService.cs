@@ -15,57 +15,107 @@ namespace RaftStore.Services.History;
 /// <param name="MaxRevisions">The most revisions on the page.</param>
 /// <param name="MaxChanges">The most changes to list for each revision.</param>
 /// <param name="MinDeletes">Only revisions that deleted at least this many keys are listed.</param>
-internal sealed record ChangeLogQuery(KeyRange Range, Moment? Since, Moment? Until, int MaxRevisions, int MaxChanges, long MinDeletes);
+internal sealed record ChangeLogQuery(
+    KeyRange Range,
+    Moment? Since,
+    Moment? Until,
+    int MaxRevisions,
+    int MaxChanges,
+    long MinDeletes
+);
 
 /// <summary>A request for one page of a diff.</summary>
 /// <param name="To">Null for now.</param>
 /// <param name="Cursor">Where the page begins; null for the first page.</param>
-internal sealed record DiffQuery(KeyRange Range, Moment From, Moment? To, int MaxKeys, bool KeysOnly, DiffCursor? Cursor);
+internal sealed record DiffQuery(
+    KeyRange Range,
+    Moment From,
+    Moment? To,
+    int MaxKeys,
+    bool KeysOnly,
+    DiffCursor? Cursor
+);
 
 /// <summary>A request to revert keys, or for the preview of that.</summary>
-/// <param name="Moment">The moment to return to. With <see cref="RevertScope.Revision"/>, it is the revision to undo, at least 1.</param>
+/// <param name="Moment">
+/// The moment to return to. With <see cref="RevertScope.Revision"/>, it is the revision to undo, at least 1.
+/// </param>
 internal sealed record RevertQuery(ReadOnlyMemory<byte> Prefix, Moment Moment, RevertScope Scope = RevertScope.Prefix)
 {
     /// <summary>The moment whose values come back.</summary>
     public Moment To => Scope == RevertScope.Revision ? Moment.FromRevision(Moment.Revision!.Value - 1) : Moment;
 
     /// <param name="to">The revision of <see cref="To"/>.</param>
-    /// <param name="unchangedSince">See <see cref="RevertCommand.UnchangedSince"/>; null for no condition. An undo has its own.</param>
+    /// <param name="unchangedSince">
+    /// See <see cref="RevertCommand.UnchangedSince"/>; null for no condition. An undo has its own.
+    /// </param>
     public RevertCommand ToCommand(long to, long? unchangedSince) =>
-        Scope == RevertScope.Revision ? RevertCommand.Undo(Prefix, to + 1) : new RevertCommand(Prefix, to, unchangedSince ?? long.MaxValue, Scope);
+        Scope == RevertScope.Revision
+            ? RevertCommand.Undo(Prefix, to + 1)
+            : new RevertCommand(Prefix, to, unchangedSince ?? long.MaxValue, Scope);
 }
 
-/// <summary>Lists changes, compares two moments, and reverts prefixes. Long scans take turns with other work. Thread-safe.</summary>
-/// <remarks>The methods throw <see cref="AccessDeniedException"/> if the caller may read none of the keys, and <see cref="RevisionCompactedException"/> if the
-/// history is compacted during a scan. A reader must come from <see cref="KvService.ScanAsync"/>.</remarks>
+/// <summary>
+/// Lists changes, compares two moments, and reverts prefixes. Long scans take turns with other work. Thread-safe.
+/// </summary>
+/// <remarks>
+/// The methods throw <see cref="AccessDeniedException"/> if the caller may read none of the keys, and
+/// <see cref="RevisionCompactedException"/> if the history is compacted during a scan. A reader must come from
+/// <see cref="KvService.ScanAsync"/>.
+/// </remarks>
 internal sealed class HistoryService(KvService store, FairQueuing fairness, ReplicaHost host)
 {
     /// <summary>A step takes about 100 microseconds.</summary>
     private const int StepsPerTimeSlice = 8;
 
     /// <summary>Describes the revision of a moment.</summary>
-    public (MomentResponse? Response, Problem? Problem) Find(in ReadOutcome read, Moment? moment) => Resolve(read, moment, out long revision) is { } problem
-        ? (null, problem) : (new MomentResponse(revision, read.View!.CompactedRevision, TimeOf(read.Reader!.TimeAfter(revision))), null);
+    public (MomentResponse? Response, Problem? Problem) Find(in ReadOutcome read, Moment? moment) =>
+        Resolve(read, moment, out long revision) is { } problem
+            ? (null, problem)
+            : (
+                new MomentResponse(revision, read.View!.CompactedRevision, TimeOf(read.Reader!.TimeAfter(revision))),
+                null
+            );
 
     /// <summary>Reads one page of the log.</summary>
-    public async ValueTask<(ChangeLogResponse? Response, Problem? Problem)> ListAsync(ServiceCallContext call, ReadOutcome read, ChangeLogQuery query)
+    public async ValueTask<(ChangeLogResponse? Response, Problem? Problem)> ListAsync(
+        ServiceCallContext call,
+        ReadOutcome read,
+        ChangeLogQuery query
+    )
     {
         KvView view = read.View!;
         long since = view.CompactedRevision;
-        if ((Resolve(read, query.Until, out long until) ?? (query.Since is null ? null : Resolve(read, query.Since, out since))) is { } problem)
+        if (
+            (
+                Resolve(read, query.Until, out long until)
+                ?? (query.Since is null ? null : Resolve(read, query.Since, out since))
+            ) is
+            { } problem
+        )
         {
             return (null, problem);
         }
 
         call.Audit?.Since = since;
         call.Audit?.Revision = until;
-        ChangeLogPage page = new(read.Reader!, query.Range, since, until, query.MaxRevisions, query.MaxChanges) { MinDeletes = query.MinDeletes };
+        ChangeLogPage page = new(read.Reader!, query.Range, since, until, query.MaxRevisions, query.MaxChanges)
+        {
+            MinDeletes = query.MinDeletes,
+        };
         await RunAsync(call, page.Step);
-        return (new ChangeLogResponse(since, [.. page.Revisions.Select(revision => Describe(revision, view))], page.Next), null);
+        return (
+            new ChangeLogResponse(since, [.. page.Revisions.Select(revision => Describe(revision, view))], page.Next),
+            null
+        );
     }
 
     /// <summary>Finds one page of a diff. The caller reads the page's values from the same reader.</summary>
-    public async ValueTask<(DiffPage? Page, long From, long To, Problem? Problem)> DiffAsync(ServiceCallContext call, ReadOutcome read, DiffQuery query)
+    public async ValueTask<(DiffPage? Page, long From, long To, Problem? Problem)> DiffAsync(
+        ServiceCallContext call,
+        ReadOutcome read,
+        DiffQuery query
+    )
     {
         long to = 0;
         if ((Resolve(read, query.From, out long from) ?? Resolve(read, query.To, out to)) is { } problem)
@@ -75,8 +125,15 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
 
         if (query.Cursor?.BelongsTo(query.Range) == false)
         {
-            return (null, 0, 0, new Problem(ProblemType.InvalidCursor,
-                "The cursor belongs to another diff. Keep the range, pass the first page's revisions as 'from' and 'to', or start again without it."));
+            return (
+                null,
+                0,
+                0,
+                new Problem(
+                    ProblemType.InvalidCursor,
+                    "The cursor belongs to another diff. Keep the range, pass the first page's revisions as 'from' and 'to', or start again without it."
+                )
+            );
         }
 
         call.Audit?.Since = from;
@@ -87,7 +144,11 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     }
 
     /// <summary>Says whether the deletion of a range could be undone.</summary>
-    public async ValueTask<DeletionResponse> PreviewDeletionAsync(ServiceCallContext call, KvReader reader, KeyRange range)
+    public async ValueTask<DeletionResponse> PreviewDeletionAsync(
+        ServiceCallContext call,
+        KvReader reader,
+        KeyRange range
+    )
     {
         DeletionPreview preview = new(reader, range);
         await RunAsync(call, preview.Step);
@@ -105,13 +166,17 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     }
 
     /// <summary>Says what a revert would do now.</summary>
-    public async ValueTask<(RevertResponse? Response, Problem? Problem)> PreviewAsync(ServiceCallContext call, RevertQuery query)
+    public async ValueTask<(RevertResponse? Response, Problem? Problem)> PreviewAsync(
+        ServiceCallContext call,
+        RevertQuery query
+    )
     {
         (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query, KeyAccess.Read);
         if (preview?.Conflict is var (key, revision))
         {
             string name = Issuers.UntrustedJson.Quote(Encoding.UTF8.GetString(key));
-            string detail = $"Revision {query.Moment} cannot be undone, because revision {revision} has changed the key {name} since.";
+            string detail =
+                $"Revision {query.Moment} cannot be undone, because revision {revision} has changed the key {name} since.";
             return (null, new Problem(ProblemType.ConditionFailed, detail) { StoreRevision = preview.Revision });
         }
 
@@ -120,18 +185,28 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
 
     /// <summary>Reverts keys, in one revision.</summary>
     /// <param name="unchangedSince">See <see cref="RevertCommand.UnchangedSince"/>; null for no condition.</param>
-    public async ValueTask<(RevertResponse? Response, Problem? Problem)> RevertAsync(ServiceCallContext call, RevertQuery query, long? unchangedSince)
+    public async ValueTask<(RevertResponse? Response, Problem? Problem)> RevertAsync(
+        ServiceCallContext call,
+        RevertQuery query,
+        long? unchangedSince
+    )
     {
         Moment to = query.To;
         if (call.Guard?.OnceKey is not null && to.Revision is null)
         {
-            return (null, new Problem(ProblemType.InvalidRequest,
-                "With an Idempotency-Key, 'to' must be a revision, because a retry may find another one for a time. Take it from the preview."));
+            return (
+                null,
+                new Problem(
+                    ProblemType.InvalidRequest,
+                    "With an Idempotency-Key, 'to' must be a revision, because a retry may find another one for a time. Take it from the preview."
+                )
+            );
         }
 
         (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query, KeyAccess.Write);
 
-        // The request may be a retry of a revert that was applied before its target was compacted. Only the state machine knows.
+        // The request may be a retry of a revert that was applied before its target was compacted. Only the state
+        // machine knows.
         bool mayBeRetry = problem?.Type == ProblemType.Compacted && call.Guard?.OnceKey is not null;
         if ((preview?.To ?? (mayBeRetry ? to.Revision : null)) is not { } revision)
         {
@@ -140,39 +215,67 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
 
         if (unchangedSince < revision)
         {
-            return (null, new Problem(ProblemType.InvalidRequest, $"'unchangedSince' must be at least the revision to return to, which is {revision}."));
+            return (
+                null,
+                new Problem(
+                    ProblemType.InvalidRequest,
+                    $"'unchangedSince' must be at least the revision to return to, which is {revision}."
+                )
+            );
         }
 
         RevertCommand command = query.ToCommand(revision, unchangedSince);
-        ChangeOutcome outcome = await store.RevertAsync(call, command, 1 + RequestCost.SeatsOf(preview?.Cost ?? 0), preview?.PutBytes ?? 0);
+        ChangeOutcome outcome = await store.RevertAsync(
+            call,
+            command,
+            1 + RequestCost.SeatsOf(preview?.Cost ?? 0),
+            preview?.PutBytes ?? 0
+        );
         KvResult result = outcome.Result;
         return outcome.Problem is null
-            ? (new RevertResponse(result.Revision, revision, result.Version, result.Deleted, preview?.Leased ?? 0, preview?.LeasedKeys ?? []), null)
-            : (null, result.Status switch
-            {
-                KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
-                KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
-                    "The revert does not fit, so nothing was changed. The history must keep the values that it replaces, and the rest of a revision that "
-                    + "it takes back in part. The store must hold the restored values beside their old versions. Raise the setting historyPercent or the "
-                    + "quota, or revert a prefix that covers the whole revision. Deleting keys may push the old values out of the history."),
-                _ => outcome.Problem,
-            });
+            ? (
+                new RevertResponse(
+                    result.Revision,
+                    revision,
+                    result.Version,
+                    result.Deleted,
+                    preview?.Leased ?? 0,
+                    preview?.LeasedKeys ?? []
+                ),
+                null
+            )
+            : (
+                null,
+                result.Status switch
+                {
+                    KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
+                    KvStatus.RangeTooLarge => new Problem(
+                        ProblemType.RangeTooLarge,
+                        "The revert does not fit, so nothing was changed. The history must keep the values that it replaces, and the rest of a revision that "
+                            + "it takes back in part. The store must hold the restored values beside their old versions. Raise the setting historyPercent or the "
+                            + "quota, or revert a prefix that covers the whole revision. Deleting keys may push the old values out of the history."
+                    ),
+                    _ => outcome.Problem,
+                }
+            );
     }
 
     /// <summary>The name of an author's kind in the API.</summary>
-    public static string NameOf(AuthorKind kind) => kind switch
-    {
-        AuthorKind.Unknown => "unknown",
-        AuthorKind.Anonymous => "anonymous",
-        AuthorKind.User => "user",
-        AuthorKind.Token => "token",
-        AuthorKind.LeaseExpiry => "lease-expiry",
-        AuthorKind.Cluster => "cluster",
-        _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Unknown kind of author."),
-    };
+    public static string NameOf(AuthorKind kind) =>
+        kind switch
+        {
+            AuthorKind.Unknown => "unknown",
+            AuthorKind.Anonymous => "anonymous",
+            AuthorKind.User => "user",
+            AuthorKind.Token => "token",
+            AuthorKind.LeaseExpiry => "lease-expiry",
+            AuthorKind.Cluster => "cluster",
+            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Unknown kind of author."),
+        };
 
     /// <summary>Converts milliseconds since 1970; null for 0, which means unknown.</summary>
-    public static DateTimeOffset? TimeOf(long timeMs) => timeMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(timeMs);
+    public static DateTimeOffset? TimeOf(long timeMs) =>
+        timeMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(timeMs);
 
     private static RevertResponse Describe(RevertPreview preview) =>
         new(preview.Revision, preview.To, preview.Puts, preview.Deletes, preview.Leased, preview.LeasedKeys);
@@ -180,18 +283,40 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     private static RevisionChanges Describe(LoggedRevision logged, KvView view)
     {
         Author author = view.AuthorOf(logged.Attribution);
-        IEnumerable<ChangedKey> changes = logged.Changes.Select(change =>
-            new ChangedKey(change.Version > 0 ? "put" : change.Lease == 0 ? "delete" : "expire", change.Key, change.Version, change.ValueBytes, change.Lease));
-        return new RevisionChanges(logged.Revision, author.Name, NameOf(author.Kind), logged.Puts, logged.Deletes, [.. changes],
-            TimeOf(logged.Attribution.TimeMs), view.IsTimeInDoubt(logged.Revision), logged.CommonPrefix);
+        IEnumerable<ChangedKey> changes = logged.Changes.Select(change => new ChangedKey(
+            change.Version > 0 ? "put"
+                : change.Lease == 0 ? "delete"
+                : "expire",
+            change.Key,
+            change.Version,
+            change.ValueBytes,
+            change.Lease
+        ));
+        return new RevisionChanges(
+            logged.Revision,
+            author.Name,
+            NameOf(author.Kind),
+            logged.Puts,
+            logged.Deletes,
+            [.. changes],
+            TimeOf(logged.Attribution.TimeMs),
+            view.IsTimeInDoubt(logged.Revision),
+            logged.CommonPrefix
+        );
     }
 
     /// <param name="access">What the audit log says about the keys of an undo, which the request does not name.</param>
-    private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, RevertQuery query, KeyAccess access)
+    private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(
+        ServiceCallContext call,
+        RevertQuery query,
+        KeyAccess access
+    )
     {
         using ReadOutcome read = await store.ScanAsync(call, default);
         long revision = 0;
-        if ((read.Problem ?? Resolve(read, query.Moment, out _) ?? Resolve(read, query.To, out revision)) is { } problem)
+        if (
+            (read.Problem ?? Resolve(read, query.Moment, out _) ?? Resolve(read, query.To, out revision)) is { } problem
+        )
         {
             return (null, problem);
         }
@@ -205,14 +330,24 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             call.Audit?.Note(keys, access);
         }
 
-        return preview.Cost <= maxCost ? (preview, null) : (null, OutcomeMapper.TooCostly(maxCost) with { IsOfThisNode = true });
+        return preview.Cost <= maxCost
+            ? (preview, null)
+            : (null, OutcomeMapper.TooCostly(maxCost) with { IsOfThisNode = true });
     }
 
     /// <param name="moment">Null for now.</param>
     private Problem? Resolve(in ReadOutcome read, Moment? moment, out long revision)
     {
         revision = read.View!.Revision;
-        return moment is null ? null : MomentResolver.Resolve(read.Reader!, moment, host.Time.GetUtcNow(), isStale: read.StalenessMs >= 0, out revision);
+        return moment is null
+            ? null
+            : MomentResolver.Resolve(
+                read.Reader!,
+                moment,
+                host.Time.GetUtcNow(),
+                isStale: read.StalenessMs >= 0,
+                out revision
+            );
     }
 
     private async ValueTask RunAsync(ServiceCallContext call, Func<bool> step)

@@ -2,8 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Services.Inspection;
 
-/// <summary>Finds the most frequent items of a stream in bounded memory (Misra and Gries, "Finding repeated elements", 1982). A count is never overestimated.
-/// A count is underestimated by at most the stream's length divided by <paramref name="capacity"/>. Not thread-safe.</summary>
+/// <summary>
+/// Finds the most frequent items of a stream in bounded memory (Misra and Gries, "Finding repeated elements", 1982). A
+/// count is never overestimated. A count is underestimated by at most the stream's length divided by
+/// <paramref name="capacity"/>. Not thread-safe.
+/// </summary>
 internal sealed class HeavyHitters<T>(int capacity)
     where T : notnull
 {

@@ -8,17 +8,23 @@ namespace RaftStore.Services.Inspection;
 /// <param name="Waiting">The total number of waiters.</param>
 internal sealed record HeldLock(string Name, IReadOnlyList<LockClaimant> Claimants, int Waiting)
 {
-    /// <summary>True for the names that <c>RaftStore.DistributedLock</c> gives to the places in its queues (ADR 47).</summary>
-    public bool IsPlaceInQueue => Name.Split('/') switch
-    {
-        [.., var kind, _, { Length: 16 }] when kind.EndsWith("semaphores", StringComparison.Ordinal) => true,
-        [.., var kind, _, "r" or "u" or "w", { Length: 16 }] => kind.EndsWith("rwlocks", StringComparison.Ordinal),
-        _ => false,
-    };
+    /// <summary>
+    /// True for the names that <c>RaftStore.DistributedLock</c> gives to the places in its queues (ADR 47).
+    /// </summary>
+    public bool IsPlaceInQueue =>
+        Name.Split('/') switch
+        {
+            [.., var kind, _, { Length: 16 }] when kind.EndsWith("semaphores", StringComparison.Ordinal) => true,
+            [.., var kind, _, "r" or "u" or "w", { Length: 16 }] => kind.EndsWith("rwlocks", StringComparison.Ordinal),
+            _ => false,
+        };
 }
 
 /// <summary>The holder of a lock, or a waiter.</summary>
-/// <param name="Owner">The owner in the lock request. For a client that brought its own lease, as etcd's do, it is the value of the claim's key.</param>
+/// <param name="Owner">
+/// The owner in the lock request. For a client that brought its own lease, as etcd's do, it is the value of the claim's
+/// key.
+/// </param>
 /// <param name="SinceMs">When the key was last written, in milliseconds since 1970; 0 if that is unknown.</param>
 internal sealed record LockClaimant(LockClaim Claim, string Owner, long SinceMs);
 
@@ -28,7 +34,9 @@ internal static class HeldLocks
     /// <summary>The maximum number of claims listed per lock: the holder and ten waiters.</summary>
     private const int MaxClaims = 11;
 
-    /// <summary>The maximum number of locks that one request examines. The limit keeps a scan of the locks short.</summary>
+    /// <summary>
+    /// The maximum number of locks that one request examines. The limit keeps a scan of the locks short.
+    /// </summary>
     private const int MaxExamined = 50_000;
 
     /// <summary>Lists the locks whose names begin with a prefix, up to a limit.</summary>
@@ -74,11 +82,20 @@ internal static class HeldLocks
 
     /// <summary>etcd's clients may choose names as long as keys, which would make a list huge.</summary>
     private static string Shorten(ReadOnlySpan<byte> name) =>
-        name.Length > LockClaim.MaxTextBytes ? Encoding.UTF8.GetString(name[..LockClaim.MaxTextBytes]) + "…" : Encoding.UTF8.GetString(name);
+        name.Length > LockClaim.MaxTextBytes
+            ? Encoding.UTF8.GetString(name[..LockClaim.MaxTextBytes]) + "…"
+            : Encoding.UTF8.GetString(name);
 
     private static LockClaimant Describe(KvReader reader, LockClaim claim)
     {
-        reader.TryGet(claim.Key.Span, reader.View.Revision, LockClaim.MaxTextBytes, out KvItem item, out _, out Attribution attribution);
+        reader.TryGet(
+            claim.Key.Span,
+            reader.View.Revision,
+            LockClaim.MaxTextBytes,
+            out KvItem item,
+            out _,
+            out Attribution attribution
+        );
         string owner = claim.Owner ?? Encoding.UTF8.GetString(item.Value.Span);
         return new LockClaimant(claim, owner, attribution.TimeMs);
     }

@@ -12,13 +12,18 @@ internal sealed record PrefixNode(byte[] Key, bool IsPrefix, long Keys, long? By
 /// <summary>The size of a prefix at a revision, and the largest keys and prefixes below it, largest first.</summary>
 internal sealed record PrefixUsage(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixNode> Largest);
 
-/// <summary>Shows keys as a tree, with <c>/</c> as the separator. The caller must be allowed to read the whole prefix. Thread-safe.</summary>
+/// <summary>
+/// Shows keys as a tree, with <c>/</c> as the separator. The caller must be allowed to read the whole prefix.
+/// Thread-safe.
+/// </summary>
 internal sealed class KeyTreeService(TimeProvider time) : IDisposable
 {
     internal const int MaxLargest = 20;
 
-    /// <summary>A scan's result is cached for this duration multiplied by the number of keys scanned. For example, a scan of a million keys is cached for one
-    /// minute, which keeps scanning well below 1% of a core.</summary>
+    /// <summary>
+    /// A scan's result is cached for this duration multiplied by the number of keys scanned. For example, a scan of a
+    /// million keys is cached for one minute, which keeps scanning well below 1% of a core.
+    /// </summary>
     internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
 
     /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>
@@ -30,13 +35,23 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     private readonly AsyncExclusiveLock _scanning = new();
     private volatile CachedPrefixUsage[] _cache = [];
 
-    /// <summary>Lists one level below a prefix. Listing one entry takes O(log n) time at the latest revision, regardless of the number of keys below the
-    /// entry. At an earlier revision, it may scan these keys.</summary>
+    /// <summary>
+    /// Lists one level below a prefix. Listing one entry takes O(log n) time at the latest revision, regardless of the
+    /// number of keys below the entry. At an earlier revision, it may scan these keys.
+    /// </summary>
     /// <param name="revision">A readable revision above 0.</param>
     /// <param name="from">The first key to consider; empty for the first page.</param>
-    /// <returns>The entries, and the value of <paramref name="from"/> for the next page, which is null on the last page.</returns>
+    /// <returns>
+    /// The entries, and the value of <paramref name="from"/> for the next page, which is null on the last page.
+    /// </returns>
     public static async ValueTask<(List<PrefixNode> Entries, byte[]? Next)> ListAsync(
-        KvReader reader, long revision, byte[] prefix, byte[] from, int limit, Func<ScanTimeSlice> nextSlice)
+        KvReader reader,
+        long revision,
+        byte[] prefix,
+        byte[] from,
+        int limit,
+        Func<ScanTimeSlice> nextSlice
+    )
     {
         KeyRange all = KeyRange.Prefix(prefix);
         List<PrefixNode> entries = [];
@@ -67,7 +82,10 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         return (entries, null);
     }
 
-    /// <summary>Measures a prefix exactly, or returns a cached result. Scans run one at a time, and release the store's lock every 256 keys.</summary>
+    /// <summary>
+    /// Measures a prefix exactly, or returns a cached result. Scans run one at a time, and release the store's lock
+    /// every 256 keys.
+    /// </summary>
     public async Task<PrefixUsage> MeasureAsync(KvReader reader, byte[] prefix, CancellationToken cancellationToken)
     {
         reader.View.Demand(KeyRange.Prefix(prefix));
@@ -85,7 +103,11 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
             }
 
             PrefixUsage usage = await ScanAsync(reader, KeyRange.Prefix(prefix), cancellationToken);
-            _cache = [new(prefix, usage, time.GetTimestamp()), .. _cache.Where(old => !old.Prefix.SequenceEqual(prefix)).Take(MaxCached - 1)];
+            _cache =
+            [
+                new(prefix, usage, time.GetTimestamp()),
+                .. _cache.Where(old => !old.Prefix.SequenceEqual(prefix)).Take(MaxCached - 1),
+            ];
             return usage;
         }
         finally
@@ -115,28 +137,49 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         return parts.Finish(reader.View.Revision);
     }
 
-    private static async ValueTask<PrefixNode?> FirstAsync(KvReader reader, RangeQuery query, Func<ScanTimeSlice> nextSlice)
+    private static async ValueTask<PrefixNode?> FirstAsync(
+        KvReader reader,
+        RangeQuery query,
+        Func<ScanTimeSlice> nextSlice
+    )
     {
         PrefixNode? first = null;
-        await reader.Read(query).VisitAsync(nextSlice, (in KvItemSpan item) =>
-        {
-            first = new PrefixNode(item.Key.ToArray(), IsPrefix: false, Keys: 1, item.Length);
-            return false;
-        });
+        await reader
+            .Read(query)
+            .VisitAsync(nextSlice, (in KvItemSpan item) =>
+            {
+                first = new PrefixNode(item.Key.ToArray(), IsPrefix: false, Keys: 1, item.Length);
+                return false;
+            });
         return first;
     }
 
-    /// <summary>Finds the end of the path segment that follows the prefix in a key. The segment ends at the next slash, or at the end of the key.</summary>
+    /// <summary>
+    /// Finds the end of the path segment that follows the prefix in a key. The segment ends at the next slash, or at
+    /// the end of the key.
+    /// </summary>
     private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength) =>
-        key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash ? (prefixLength + slash + 1, true) : (key.Length, false);
+        key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash
+            ? (prefixLength + slash + 1, true)
+            : (key.Length, false);
 
-    private PrefixUsage? FindCached(byte[] prefix, long revision) => Array.Find(_cache, cached => cached.Prefix.SequenceEqual(prefix)
-        && (cached.Usage.Revision >= revision || time.GetElapsedTime(cached.Timestamp) < CachedPerKey * cached.Usage.Keys))?.Usage;
+    private PrefixUsage? FindCached(byte[] prefix, long revision) =>
+        Array
+            .Find(_cache, cached =>
+                cached.Prefix.SequenceEqual(prefix)
+                && (
+                    cached.Usage.Revision >= revision
+                    || time.GetElapsedTime(cached.Timestamp) < CachedPerKey * cached.Usage.Keys
+                )
+            )
+            ?.Usage;
 
     private sealed record CachedPrefixUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
 
-    /// <summary>Sums the sizes of sorted keys by subtree. The keys of a subtree arrive consecutively, so the tracker needs totals only for the current subtree
-    /// and the largest ones so far.</summary>
+    /// <summary>
+    /// Sums the sizes of sorted keys by subtree. The keys of a subtree arrive consecutively, so the tracker needs
+    /// totals only for the current subtree and the largest ones so far.
+    /// </summary>
     private sealed class LargestPrefixTracker(int prefixLength)
     {
         private readonly PriorityQueue<PrefixNode, long> _largest = new();
@@ -162,15 +205,22 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         public PrefixUsage Finish(long revision)
         {
             EndPart();
-            return new PrefixUsage(revision, _total.Keys, _total.Bytes,
-                [.. _largest.UnorderedItems.OrderByDescending(part => part.Priority).Select(part => part.Element)]);
+            return new PrefixUsage(
+                revision,
+                _total.Keys,
+                _total.Bytes,
+                [.. _largest.UnorderedItems.OrderByDescending(part => part.Priority).Select(part => part.Element)]
+            );
         }
 
         private void EndPart()
         {
             if (_part.Keys > 0 && (_largest.Count < MaxLargest || _part.Bytes > _largest.Peek().Bytes))
             {
-                _largest.Enqueue(new PrefixNode(_name[.._level.Length], _level.IsPrefix, _part.Keys, _part.Bytes), _part.Bytes);
+                _largest.Enqueue(
+                    new PrefixNode(_name[.._level.Length], _level.IsPrefix, _part.Keys, _part.Bytes),
+                    _part.Bytes
+                );
             }
 
             if (_largest.Count > MaxLargest)

@@ -21,8 +21,12 @@ internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
         ReadOnlySpan<byte> start = range.Start.Span;
         ReadOnlySpan<byte> end = range.End.GetValueOrDefault().Span;
         bool isKey = end is [.. var head, 0] && head.SequenceEqual(start);
-        int length = isKey || KeyRange.Prefix(range.Start).Contains(range) ? start.Length : start.CommonPrefixLength(end);
-        return new SampledKey(Encoding.Latin1.GetString(start[..Math.Min(length, MaxBytes)]), !isKey || length > MaxBytes);
+        int length =
+            isKey || KeyRange.Prefix(range.Start).Contains(range) ? start.Length : start.CommonPrefixLength(end);
+        return new SampledKey(
+            Encoding.Latin1.GetString(start[..Math.Min(length, MaxBytes)]),
+            !isKey || length > MaxBytes
+        );
     }
 }
 
@@ -32,10 +36,15 @@ internal readonly record struct SampledClient(string? Name, IPAddress? Address);
 /// <summary>Estimated accesses to keys, most frequent first.</summary>
 /// <param name="DurationMs">How long traffic was sampled for this estimate, in milliseconds.</param>
 internal sealed record TrafficEstimate(
-    long DurationMs, IReadOnlyList<(SampledKey Item, long Reads, long Writes)> Keys, IReadOnlyList<(SampledClient Item, long Reads, long Writes)> Clients);
+    long DurationMs,
+    IReadOnlyList<(SampledKey Item, long Reads, long Writes)> Keys,
+    IReadOnlyList<(SampledClient Item, long Reads, long Writes)> Clients
+);
 
-/// <summary>Estimates this node's hottest keys and busiest clients. Requests are sampled only while <see cref="Read"/> is called regularly. An idle sampler
-/// holds no memory, and costs one null check per request. Thread-safe.</summary>
+/// <summary>
+/// Estimates this node's hottest keys and busiest clients. Requests are sampled only while <see cref="Read"/> is called
+/// regularly. An idle sampler holds no memory, and costs one null check per request. Thread-safe.
+/// </summary>
 internal sealed class TrafficSampler(TimeProvider time)
 {
     /// <summary>The counts are reset at this interval, so that they show the current load.</summary>
@@ -44,12 +53,16 @@ internal sealed class TrafficSampler(TimeProvider time)
     /// <summary>Sampling ends this long after the last <see cref="Read"/>.</summary>
     internal static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>Above this request rate, only a random share of requests is sampled. A key that receives 1% of the requests is still sampled 100 times per
-    /// measurement window.</summary>
+    /// <summary>
+    /// Above this request rate, only a random share of requests is sampled. A key that receives 1% of the requests is
+    /// still sampled 100 times per measurement window.
+    /// </summary>
     internal const int MaxSamplesPerSecond = 2000;
 
-    /// <summary>How many keys, and how many clients, the sampler counts at a time. With this many counters, the sampler finds every key or client that accounts
-    /// for over 0.4% of the accesses.</summary>
+    /// <summary>
+    /// How many keys, and how many clients, the sampler counts at a time. With this many counters, the sampler finds
+    /// every key or client that accounts for over 0.4% of the accesses.
+    /// </summary>
     internal const int Counters = 256;
 
     private readonly Lock _gate = new();
@@ -58,13 +71,19 @@ internal sealed class TrafficSampler(TimeProvider time)
     private long _lastRead;
 
     /// <summary>Decides whether to sample a request.</summary>
-    /// <returns>An observer for the request's permission checks (<see cref="AccountPermissions.WithObserver"/>); null if the request is not sampled.</returns>
+    /// <returns>
+    /// An observer for the request's permission checks (<see cref="AccountPermissions.WithObserver"/>); null if the
+    /// request is not sampled.
+    /// </returns>
     public Action<KeyRange, KeyAccess>? Sample(in Caller caller) =>
         _current is { } window && Random.Shared.Next(window.Stride) == 0 && caller.Account != AuthAccount.ClusterNumber
-            ? Observe(window, new SampledClient(caller.Name, caller.From)) : null;
+            ? Observe(window, new SampledClient(caller.Name, caller.From))
+            : null;
 
-    /// <summary>Returns the last complete window, or the current window if none is complete yet. Calling this method turns sampling on, or postpones the time
-    /// at which sampling stops.</summary>
+    /// <summary>
+    /// Returns the last complete window, or the current window if none is complete yet. Calling this method turns
+    /// sampling on, or postpones the time at which sampling stops.
+    /// </summary>
     public TrafficEstimate Read()
     {
         lock (_gate)
@@ -80,7 +99,10 @@ internal sealed class TrafficSampler(TimeProvider time)
             if (age >= WindowLength)
             {
                 _previous = window.Summarize(age);
-                _current = new SamplingWindow(now, 1 + (int)(window.Requests * window.Stride / age.TotalSeconds / MaxSamplesPerSecond));
+                _current = new SamplingWindow(
+                    now,
+                    1 + (int)(window.Requests * window.Stride / age.TotalSeconds / MaxSamplesPerSecond)
+                );
             }
 
             return _previous ?? window.Summarize(age);
@@ -133,14 +155,24 @@ internal sealed class TrafficSampler(TimeProvider time)
 
         public TrafficEstimate Summarize(TimeSpan age) => new((long)age.TotalMilliseconds, Rank(Keys), Rank(Clients));
 
-        /// <summary>Estimates the totals from the samples. Items with a single sample are omitted as noise, unless every request was sampled.</summary>
+        /// <summary>
+        /// Estimates the totals from the samples. Items with a single sample are omitted as noise, unless every request
+        /// was sampled.
+        /// </summary>
         private (T, long, long)[] Rank<T>(HeavyHitters<(T Item, bool IsWrite)> hitters)
             where T : notnull =>
-        [
-            .. hitters.Counts.Where(pair => stride == 1 || pair.Value > 1).GroupBy(pair => pair.Key.Item)
-                .OrderByDescending(group => group.Sum(pair => pair.Value))
-                .Select(group => (group.Key, stride * group.Sum(pair => pair.Key.IsWrite ? 0 : pair.Value),
-                    stride * group.Sum(pair => pair.Key.IsWrite ? pair.Value : 0))),
-        ];
+            [
+                .. hitters
+                    .Counts.Where(pair => stride == 1 || pair.Value > 1)
+                    .GroupBy(pair => pair.Key.Item)
+                    .OrderByDescending(group => group.Sum(pair => pair.Value))
+                    .Select(group =>
+                        (
+                            group.Key,
+                            stride * group.Sum(pair => pair.Key.IsWrite ? 0 : pair.Value),
+                            stride * group.Sum(pair => pair.Key.IsWrite ? pair.Value : 0)
+                        )
+                    ),
+            ];
     }
 }

@@ -10,10 +10,15 @@ internal static class Discovery
     /// <summary>What <see cref="FetchAsync"/> may add to an issuer's record.</summary>
     public const int MaxFetchedBytes = JwkSet.MaxBytes + (3 * MaxUrlLength);
 
-    /// <summary>True if the issuer's discovery document is needed: to find its keys, or for people to sign on.</summary>
-    public static bool IsNeeded(AuthIssuer issuer) => issuer is { HasFixedKeys: false, KeysUrl: "" } or { ClientId.Length: > 0 };
+    /// <summary>
+    /// True if the issuer's discovery document is needed: to find its keys, or for people to sign on.
+    /// </summary>
+    public static bool IsNeeded(AuthIssuer issuer) =>
+        issuer is { HasFixedKeys: false, KeysUrl: "" } or { ClientId.Length: > 0 };
 
-    /// <summary>Returns the issuer with its present keys and endpoints. Sends no request if nothing needs to be fetched.</summary>
+    /// <summary>
+    /// Returns the issuer with its present keys and endpoints. Sends no request if nothing needs to be fetched.
+    /// </summary>
     /// <exception cref="IssuerException">The issuer cannot be reached, or its response is unusable.</exception>
     public static async Task<AuthIssuer> FetchAsync(IIssuerTransport transport, AuthIssuer issuer)
     {
@@ -25,7 +30,9 @@ internal static class Discovery
             document = UntrustedJson.ParseObject(body) ?? throw new IssuerException($"{url} is not a JSON object");
             if (document.Text("issuer") != issuer.Url)
             {
-                throw new IssuerException($"{url} names the issuer {UntrustedJson.Quote(document.Text("issuer"))}. Use exactly that URL");
+                throw new IssuerException(
+                    $"{url} names the issuer {UntrustedJson.Quote(document.Text("issuer"))}. Use exactly that URL"
+                );
             }
         }
 
@@ -42,7 +49,14 @@ internal static class Discovery
         }
 
         string userInfo = document.Text("userinfo_endpoint") is null ? "" : UrlIn(document, "userinfo_endpoint");
-        return issuer with { Endpoints = new SignOnEndpoints(UrlIn(document, "authorization_endpoint"), UrlIn(document, "token_endpoint"), userInfo) };
+        return issuer with
+        {
+            Endpoints = new SignOnEndpoints(
+                UrlIn(document, "authorization_endpoint"),
+                UrlIn(document, "token_endpoint"),
+                userInfo
+            ),
+        };
     }
 
     private static string UrlIn(JsonElement document, string field)
@@ -50,7 +64,9 @@ internal static class Discovery
         string? url = document.Text(field);
         if (url is not { Length: <= MaxUrlLength } || !url.All(char.IsAscii) || !HttpIssuerTransport.IsSecure(url))
         {
-            throw new IssuerException($"the discovery document's {field}, {UntrustedJson.Quote(url)}, is not an https:// URL");
+            throw new IssuerException(
+                $"the discovery document's {field}, {UntrustedJson.Quote(url)}, is not an https:// URL"
+            );
         }
 
         return url;

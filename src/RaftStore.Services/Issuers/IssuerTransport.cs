@@ -6,13 +6,20 @@ using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Services.Issuers;
 
-/// <summary>An issuer cannot be reached, or has sent something unusable. The message is a clause without secrets.</summary>
+/// <summary>
+/// An issuer cannot be reached, or has sent something unusable. The message is a clause without secrets.
+/// </summary>
 internal sealed class IssuerException(string message) : Exception(message);
 
 /// <summary>A request to an issuer: a POST if it has a form, and otherwise a GET.</summary>
 /// <param name="Authorities">See <see cref="AuthIssuer.Authorities"/>.</param>
 /// <param name="Bearer">A person's access token; null to send the node's own, if it has one for that server.</param>
-internal sealed record IssuerRequest(string Url, string Authorities, string? Bearer = null, IReadOnlyDictionary<string, string>? Form = null);
+internal sealed record IssuerRequest(
+    string Url,
+    string Authorities,
+    string? Bearer = null,
+    IReadOnlyDictionary<string, string>? Form = null
+);
 
 /// <summary>How a node reaches issuers. The simulator replaces it.</summary>
 internal interface IIssuerTransport
@@ -22,13 +29,20 @@ internal interface IIssuerTransport
     Task<byte[]> SendAsync(IssuerRequest request);
 }
 
-/// <summary>Reaches issuers over HTTP. Requests are rare, so each has its own connection. Redirects are not followed.</summary>
+/// <summary>
+/// Reaches issuers over HTTP. Requests are rare, so each has its own connection. Redirects are not followed.
+/// </summary>
 internal sealed class HttpIssuerTransport(ServerSettings settings) : IIssuerTransport
 {
     private const int MaxResponseBytes = 1 << 20;
 
-    /// <summary>True for an https:// URL, or for http:// on loopback. Whoever can change an issuer's responses can log in as any of its users.</summary>
-    public static bool IsSecure(string? url) => Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) && parsed.UserInfo.Length == 0
+    /// <summary>
+    /// True for an https:// URL, or for http:// on loopback. Whoever can change an issuer's responses can log in as any
+    /// of its users.
+    /// </summary>
+    public static bool IsSecure(string? url) =>
+        Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed)
+        && parsed.UserInfo.Length == 0
         && (parsed.Scheme == Uri.UriSchemeHttps || (parsed.Scheme == Uri.UriSchemeHttp && parsed.IsLoopback));
 
     /// <summary>Parses certificates in PEM; empty if there are none, or if one is malformed.</summary>
@@ -67,12 +81,18 @@ internal sealed class HttpIssuerTransport(ServerSettings settings) : IIssuerTran
             message.Headers.UserAgent.ParseAdd("raftstore");
             using HttpResponseMessage response = await client.SendAsync(message);
             byte[] body = await response.Content.ReadAsByteArrayAsync();
-            return response.IsSuccessStatusCode ? body : throw new IssuerException(DescribeRefusal(request, url, response.StatusCode, body));
+            return response.IsSuccessStatusCode
+                ? body
+                : throw new IssuerException(DescribeRefusal(request, url, response.StatusCode, body));
         }
-        catch (Exception failure) when (failure is HttpRequestException or IOException or OperationCanceledException or FormatException)
+        catch (Exception failure)
+            when (failure is HttpRequestException or IOException or OperationCanceledException or FormatException)
         {
-            string reason = failure is OperationCanceledException ? "timeout" : failure.GetBaseException().Message.TrimEnd('.');
-            string advice = failure is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } ? ". Check the issuer's CA" : "";
+            string reason =
+                failure is OperationCanceledException ? "timeout" : failure.GetBaseException().Message.TrimEnd('.');
+            string advice = failure is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
+                ? ". Check the issuer's CA"
+                : "";
             throw new IssuerException($"{url} cannot be read: {reason}{advice}");
         }
     }
@@ -95,16 +115,27 @@ internal sealed class HttpIssuerTransport(ServerSettings settings) : IIssuerTran
 
     private HttpClient Connect(Uri url, string authorities)
     {
-        SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseCookies = false, UseProxy = !url.IsLoopback };
+        SocketsHttpHandler handler = new()
+        {
+            AllowAutoRedirect = false,
+            UseCookies = false,
+            UseProxy = !url.IsLoopback,
+        };
         if (authorities.Length > 0)
         {
             handler.SslOptions.Trust(ParseAuthorities(authorities));
         }
 
-        return new HttpClient(handler) { Timeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs), MaxResponseContentBufferSize = MaxResponseBytes };
+        return new HttpClient(handler)
+        {
+            Timeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs),
+            MaxResponseContentBufferSize = MaxResponseBytes,
+        };
     }
 
-    /// <summary>A token goes only to the server that its flag names, whatever an issuer's record or its discovery document says.</summary>
+    /// <summary>
+    /// A token goes only to the server that its flag names, whatever an issuer's record or its discovery document says.
+    /// </summary>
     private async Task<string?> ReadOwnTokenAsync(Uri url)
     {
         if (!settings.IssuerTokens.TryGetValue(url.GetLeftPart(UriPartial.Authority), out string? path))

@@ -7,9 +7,13 @@ namespace RaftStore.Services.Issuers;
 /// <summary>Reads the JSON of tokens and issuers. No method throws, whatever the input.</summary>
 internal static class UntrustedJson
 {
-    private static readonly SearchValues<char> Base64UrlDigits = SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_");
+    private static readonly SearchValues<char> Base64UrlDigits = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+    );
 
-    /// <summary>Parses an object. Two readers could disagree on a name that appears twice, so that is refused (RFC 7519 §4).</summary>
+    /// <summary>
+    /// Parses an object. Two readers could disagree on a name that appears twice, so that is refused (RFC 7519 §4).
+    /// </summary>
     /// <returns>Null if the bytes are not such an object, or hold invalid text.</returns>
     public static JsonElement? ParseObject(ReadOnlySpan<byte> json)
     {
@@ -39,10 +43,12 @@ internal static class UntrustedJson
         json.ValueKind == JsonValueKind.Object && json.TryGetProperty(name, out JsonElement member) ? member : default;
 
     /// <summary>A member's text; null unless it is a string.</summary>
-    public static string? Text(this JsonElement json, string name) => json.Member(name) is { ValueKind: JsonValueKind.String } text ? text.GetString() : null;
+    public static string? Text(this JsonElement json, string name) =>
+        json.Member(name) is { ValueKind: JsonValueKind.String } text ? text.GetString() : null;
 
     /// <summary>The items of a list, or the element itself. Claims such as <c>aud</c> come in both forms.</summary>
-    public static IEnumerable<JsonElement> OneOrMany(this JsonElement json) => json.ValueKind == JsonValueKind.Array ? json.EnumerateArray() : new[] { json };
+    public static IEnumerable<JsonElement> OneOrMany(this JsonElement json) =>
+        json.ValueKind == JsonValueKind.Array ? json.EnumerateArray() : new[] { json };
 
     /// <summary>Decodes base64url without padding or spaces; null if the text is anything else.</summary>
     public static byte[]? DecodeBase64Url(ReadOnlySpan<char> text) =>

@@ -12,16 +12,26 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. The API handlers only parse requests and write
-/// responses, and may call this service from any thread. The node must be bootstrapped.</summary>
+/// <summary>
+/// Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. The API handlers
+/// only parse requests and write responses, and may call this service from any thread. The node must be bootstrapped.
+/// </summary>
 internal sealed class KvService(
-    ReplicaHost host, Authorizer permissions, NodeQuota quota, TrafficSampler traffic, FairQueuing fairness, ServerSettings settings)
+    ReplicaHost host,
+    Authorizer permissions,
+    NodeQuota quota,
+    TrafficSampler traffic,
+    FairQueuing fairness,
+    ServerSettings settings
+)
 {
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
 
-    /// <summary>Room for keys in a transaction, on top of one value of maximum length. A value of maximum length plus this overhead still fits into a log
-    /// entry.</summary>
+    /// <summary>
+    /// Room for keys in a transaction, on top of one value of maximum length. A value of maximum length plus this
+    /// overhead still fits into a log entry.
+    /// </summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
     private long _totalCost;
@@ -43,17 +53,23 @@ internal sealed class KvService(
     /// <summary>The deadline of a call that begins now, in milliseconds on the node's clock.</summary>
     private long TimeoutMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>Waits until this node has caught up as far as the read requires, and returns the state to read from.</summary>
+    /// <summary>
+    /// Waits until this node has caught up as far as the read requires, and returns the state to read from.
+    /// </summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<ReadOutcome> ReadAsync(
-        ServiceCallContext call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
+        ServiceCallContext call,
+        ReadConstraints constraints,
+        ContinuationThread resumeOn = ContinuationThread.ThreadPool
+    )
     {
         long deadlineMs = DeadlineOf(call);
         bool isAhead = constraints.MinRevision > (View?.Revision ?? 0);
         if (!constraints.IsStale)
         {
-            // A read that waits for a future revision bypasses fair queuing, because it could use up part of the concurrency limit for a long time.
+            // A read that waits for a future revision bypasses fair queuing, because it could use up part of the
+            // concurrency limit for a long time.
             AdmissionTicket admission = isAhead ? default : fairness.Admit(call, cost: 1, bytes: 0);
             if (admission.Queued is not null && !await admission.Queued)
             {
@@ -80,8 +96,10 @@ internal sealed class KvService(
         return TakeView(call, constraints);
     }
 
-    /// <summary>A variant of <see cref="ReadAsync"/> for reads that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan
-    /// run (see <see cref="FairQueuing.NextTimeSlice(in Caller)"/>).</summary>
+    /// <summary>
+    /// A variant of <see cref="ReadAsync"/> for reads that may visit many keys. The caller resumes on the thread pool
+    /// once fair queuing lets the scan run (see <see cref="FairQueuing.NextTimeSlice(in Caller)"/>).
+    /// </summary>
     public async ValueTask<ReadOutcome> ScanAsync(ServiceCallContext call, ReadConstraints constraints)
     {
         call = call with { DeadlineMs = DeadlineOf(call) };
@@ -96,7 +114,8 @@ internal sealed class KvService(
     }
 
     /// <summary>True if the caller may read a range at this moment, as far as this node knows.</summary>
-    public bool MayStillRead(in ServiceCallContext call, KeyRange range) => permissions.PermissionsOf(call.Caller).MayRead(range);
+    public bool MayStillRead(in ServiceCallContext call, KeyRange range) =>
+        permissions.PermissionsOf(call.Caller).MayRead(range);
 
     /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
     public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCallContext call, KeyRange range)
@@ -109,7 +128,10 @@ internal sealed class KvService(
     /// <param name="command">The command, including its conditions.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     public ValueTask<ChangeOutcome> WriteAsync<TCommand>(
-        ServiceCallContext call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
+        ServiceCallContext call,
+        TCommand command,
+        ContinuationThread resumeOn = ContinuationThread.ThreadPool
+    )
         where TCommand : IKvCommand, allows ref struct
     {
         if (Check(command) is { } refused)
@@ -118,14 +140,25 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        AdmissionTicket admission = fairness.Admit(call, RequestCost.Estimate<TCommand>(encoded.Length), encoded.Length);
+        AdmissionTicket admission = fairness.Admit(
+            call,
+            RequestCost.Estimate<TCommand>(encoded.Length),
+            encoded.Length
+        );
         return ProposeAsync(call, encoded, admission, command.ValueBytes > 0, resumeOn);
     }
 
     /// <summary>Proposes a revert, and waits for its outcome.</summary>
     /// <param name="seats">The cost in fair queuing, from the revert's preview.</param>
-    /// <param name="putBytes">What the restored values add to the store, from the preview. The command's length does not tell.</param>
-    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long seats, long putBytes)
+    /// <param name="putBytes">
+    /// What the restored values add to the store, from the preview. The command's length does not tell.
+    /// </param>
+    public ValueTask<ChangeOutcome> RevertAsync(
+        ServiceCallContext call,
+        RevertCommand command,
+        long seats,
+        long putBytes
+    )
     {
         if (putBytes > 0 && quota.IsExceeded(putBytes))
         {
@@ -133,14 +166,29 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        return ProposeAsync(call, encoded, fairness.Admit(call, seats, encoded.Length), hasValues: true, ContinuationThread.ThreadPool);
+        return ProposeAsync(
+            call,
+            encoded,
+            fairness.Admit(call, seats, encoded.Length),
+            hasValues: true,
+            ContinuationThread.ThreadPool
+        );
     }
 
-    /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
-    /// outcome.</summary>
+    /// <summary>
+    /// Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The
+    /// caller must dispose of the outcome.
+    /// </summary>
     /// <param name="isStale">True to allow a read-only transaction to return stale data.</param>
-    /// <param name="uncountedBytes">The number of bytes that <see cref="CheckTransactionAsync"/> ignores when it checks the transaction's size.</param>
-    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCallContext call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
+    /// <param name="uncountedBytes">
+    /// The number of bytes that <see cref="CheckTransactionAsync"/> ignores when it checks the transaction's size.
+    /// </param>
+    public async ValueTask<ChangeOutcome> TransactAsync(
+        ServiceCallContext call,
+        KvTransaction transaction,
+        bool isStale = false,
+        int uncountedBytes = 0
+    )
     {
         if (Check(transaction) is { } refused)
         {
@@ -148,7 +196,12 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> command = transaction.Encode();
-        if (await CheckTransactionAsync(command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0)) is { } tooLong)
+        if (
+            await CheckTransactionAsync(
+                command.Length - (command.Length <= HardLimits.MaxValueBytes ? uncountedBytes : 0)
+            ) is
+            { } tooLong
+        )
         {
             return new ChangeOutcome(default, tooLong);
         }
@@ -173,7 +226,13 @@ internal sealed class KvService(
                 }
             }
 
-            ChangeOutcome written = await ProposeAsync(call, command, admission, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
+            ChangeOutcome written = await ProposeAsync(
+                call,
+                command,
+                admission,
+                transaction.ValueBytes > 0,
+                ContinuationThread.ThreadPool
+            );
             return Noted(WithReader(written, before));
         }
 
@@ -200,7 +259,9 @@ internal sealed class KvService(
         }
     }
 
-    /// <summary>Checks a transaction's length. The limit is the maximum value size plus space for keys, but at least 4 MiB.</summary>
+    /// <summary>
+    /// Checks a transaction's length. The limit is the maximum value size plus space for keys, but at least 4 MiB.
+    /// </summary>
     /// <returns>Null if the transaction is within the limit.</returns>
     public async ValueTask<Problem?> CheckTransactionAsync(long bytes)
     {
@@ -209,12 +270,19 @@ internal sealed class KvService(
             return null;
         }
 
-        return refused.Type != ProblemType.ValueTooLarge ? refused : new Problem(ProblemType.ValueTooLarge,
-            $"The transaction is longer than {Math.Max(TransactionBytes, MaxValueBytes + TransactionOverheadBytes)} bytes. Split it.");
+        return refused.Type != ProblemType.ValueTooLarge
+            ? refused
+            : new Problem(
+                ProblemType.ValueTooLarge,
+                $"The transaction is longer than {Math.Max(TransactionBytes, MaxValueBytes + TransactionOverheadBytes)} bytes. Split it."
+            );
     }
 
     /// <summary>Changes the cluster's settings and reads them back.</summary>
-    public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCallContext call, IReadOnlyList<KvSettingChange> changes)
+    public async ValueTask<ReadOutcome> ChangeSettingsAsync(
+        ServiceCallContext call,
+        IReadOnlyList<KvSettingChange> changes
+    )
     {
         call.Audit?.NoteAbout(string.Join(", ", changes.Select(change => $"{change.Setting.Name}={change.Value}")));
         if ((await WriteAsync(call, new SettingsCommand(changes))).Problem is { } refused)
@@ -230,11 +298,19 @@ internal sealed class KvService(
     {
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
-            ? after : ReadOutcome.Refused(
-            new Problem(ProblemType.Timeout, "The settings are changed, but this node could not read them back in time. Ask for them again."));
+            ? after
+            : ReadOutcome.Refused(
+                new Problem(
+                    ProblemType.Timeout,
+                    "The settings are changed, but this node could not read them back in time. Ask for them again."
+                )
+            );
     }
 
-    /// <summary>Raises the revision above any revision that the clients' previous store could have issued, and compacts all history.</summary>
+    /// <summary>
+    /// Raises the revision above any revision that the clients' previous store could have issued, and compacts all
+    /// history.
+    /// </summary>
     /// <param name="aboveRevision">The last known revision of the store that the clients used before.</param>
     public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCallContext call, long aboveRevision)
     {
@@ -244,10 +320,16 @@ internal sealed class KvService(
             return new ChangeOutcome(default, read.Problem);
         }
 
-        // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. A retry may raise the revision a
-        // second time, which is harmless.
-        call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
-        if (RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), host.UnixTimeMs) is not ({ } revision and <= RevisionBump.MaxRequested))
+        // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original
+        // command. A retry may raise the revision a second time, which is harmless.
+        call = call with
+        {
+            Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null,
+        };
+        if (
+            RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), host.UnixTimeMs)
+            is not ({ } revision and <= RevisionBump.MaxRequested)
+        )
         {
             return new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
         }
@@ -255,8 +337,10 @@ internal sealed class KvService(
         return await WriteAsync(call, new BumpRevisionCommand(revision));
     }
 
-    /// <summary>Checks a value's length before the value is received. The cluster's size limit may have been raised recently, so this node catches up with the
-    /// leader before it rejects a value for exceeding that limit.</summary>
+    /// <summary>
+    /// Checks a value's length before the value is received. The cluster's size limit may have been raised recently, so
+    /// this node catches up with the leader before it rejects a value for exceeding that limit.
+    /// </summary>
     /// <returns>Null if the value is not too long.</returns>
     public async ValueTask<Problem?> CheckValueAsync(long valueBytes)
     {
@@ -277,9 +361,13 @@ internal sealed class KvService(
         return valueBytes <= MaxValueBytes ? null : ValueTooLong();
     }
 
-    /// <summary>If parts of the result must still be read from the store (deferred parts), attaches a reader for them.</summary>
-    /// <param name="before">A reader that was opened before the command was proposed. The open reader keeps the data in memory until the result has been
-    /// read.</param>
+    /// <summary>
+    /// If parts of the result must still be read from the store (deferred parts), attaches a reader for them.
+    /// </summary>
+    /// <param name="before">
+    /// A reader that was opened before the command was proposed. The open reader keeps the data in memory until the
+    /// result has been read.
+    /// </param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
         if (outcome.Problem is not null || !outcome.Result.HasDeferred)
@@ -288,7 +376,14 @@ internal sealed class KvService(
         }
 
         return Replica.OpenReader(continued: before) is { } reader
-            ? outcome with { Reader = reader } : outcome with { Problem = OutcomeMapper.OfResult(outcome.Result.LimitTo(0)) };
+            ? outcome with
+            {
+                Reader = reader,
+            }
+            : outcome with
+            {
+                Problem = OutcomeMapper.OfResult(outcome.Result.LimitTo(0)),
+            };
     }
 
     private Problem? Check<TCommand>(in TCommand command)
@@ -296,15 +391,20 @@ internal sealed class KvService(
     {
         if (!command.HasValidKeys)
         {
-            return new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
+            return new Problem(
+                ProblemType.InvalidKey,
+                $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes."
+            );
         }
 
         // The state machine checks the cluster's lower limit, because this node's copy of it may be stale.
         return command.ValueBytes <= HardLimits.MaxValueBytes ? null : ValueTooLong();
     }
 
-    /// <summary>A write's cost is known only once it is applied. But one that compares many keys must not be under way many times at once, so it takes
-    /// seats for them. Deletes need none, because each key is deleted only once.</summary>
+    /// <summary>
+    /// A write's cost is known only once it is applied. But one that compares many keys must not be under way many
+    /// times at once, so it takes seats for them. Deletes need none, because each key is deleted only once.
+    /// </summary>
     private static long SeatsToCompare(KvTransaction transaction, KvReader? reader)
     {
         if (reader is null || transaction.Ranges == 0)
@@ -313,7 +413,9 @@ internal sealed class KvService(
         }
 
         // Further ranges take thousands of seats by their number.
-        return RequestCost.SeatsOf(transaction.ComparedRanges.Take(KvTransaction.MaxOperations).Sum(reader.CountLatest));
+        return RequestCost.SeatsOf(
+            transaction.ComparedRanges.Take(KvTransaction.MaxOperations).Sum(reader.CountLatest)
+        );
     }
 
     private void Count(in KvResult result)
@@ -324,11 +426,18 @@ internal sealed class KvService(
         }
     }
 
-    /// <summary>Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.</summary>
+    /// <summary>
+    /// Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.
+    /// </summary>
     /// <param name="admission">The write's ticket, which this method ends.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ChangeOutcome> ProposeAsync(
-        ServiceCallContext call, ReadOnlyMemory<byte> unguarded, AdmissionTicket admission, bool hasValues, ContinuationThread resumeOn)
+        ServiceCallContext call,
+        ReadOnlyMemory<byte> unguarded,
+        AdmissionTicket admission,
+        bool hasValues,
+        ContinuationThread resumeOn
+    )
     {
         if (admission.Queued is not null)
         {
@@ -344,7 +453,12 @@ internal sealed class KvService(
         long extraCost = 0;
         try
         {
-            if (hasValues && quota.IsExceeded(unguarded.Length) && MayPropose(call.Caller, unguarded) && await quota.EnforceAsync(unguarded.Length))
+            if (
+                hasValues
+                && quota.IsExceeded(unguarded.Length)
+                && MayPropose(call.Caller, unguarded)
+                && await quota.EnforceAsync(unguarded.Length)
+            )
             {
                 return RefuseWrite(RefusalReason.NodeQuota);
             }
@@ -354,7 +468,8 @@ internal sealed class KvService(
             RecordKeys(call, command.Span, unguarded.Span);
             if (call.Caller.IsAuthenticated && !MayPropose(call.Caller, command))
             {
-                // Catch up before refusing, because this node may not know a new permission or the extension of a login yet.
+                // Catch up before refusing, because this node may not know a new permission or the extension of a login
+                // yet.
                 RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
                 if (unsure != RefusalReason.None)
                 {
@@ -370,8 +485,13 @@ internal sealed class KvService(
 
             if (command.Length > Replica.MaxCommandBytes)
             {
-                return new ChangeOutcome(default, new Problem(ProblemType.ValueTooLarge,
-                    $"The keys and values together are longer than a log entry, which has {Replica.MaxCommandBytes} bytes. Shorten the key or the value."));
+                return new ChangeOutcome(
+                    default,
+                    new Problem(
+                        ProblemType.ValueTooLarge,
+                        $"The keys and values together are longer than a log entry, which has {Replica.MaxCommandBytes} bytes. Shorten the key or the value."
+                    )
+                );
             }
 
             WriteOutcome written = await Replica.WriteAsync(command, DeadlineOf(call), resumeOn, call.WaitsForLeader);
@@ -391,7 +511,13 @@ internal sealed class KvService(
     private ChangeOutcome Deny(in ServiceCallContext call)
     {
         bool hasAccount = permissions.PermissionsOf(call.Caller).IsAuthenticated;
-        KvResult denied = new(hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated, View?.Revision ?? 0, 0, 0, null);
+        KvResult denied = new(
+            hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated,
+            View?.Revision ?? 0,
+            0,
+            0,
+            null
+        );
         return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
     }
 
@@ -405,7 +531,10 @@ internal sealed class KvService(
 
     private static ChangeOutcome RefuseWrite(RefusalReason reason) => new(default, OutcomeMapper.BeforeWrite(reason));
 
-    /// <summary>Reports a command's keys to the audit log and the traffic sampler. Only the audit log is told of the fence's lock.</summary>
+    /// <summary>
+    /// Reports a command's keys to the audit log and the traffic sampler. Only the audit log is told of the fence's
+    /// lock.
+    /// </summary>
     private void RecordKeys(in ServiceCallContext call, ReadOnlySpan<byte> guarded, ReadOnlySpan<byte> unguarded)
     {
         if (call.Audit is { } audit)
@@ -419,7 +548,8 @@ internal sealed class KvService(
         }
     }
 
-    private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) => KvCommand.IsAllowed(command.Span, permissions.PermissionsOf(caller));
+    private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
+        KvCommand.IsAllowed(command.Span, permissions.PermissionsOf(caller));
 
     /// <summary>A call's deadline, in milliseconds on the node's clock.</summary>
     public long DeadlineOf(in ServiceCallContext call) => call.DeadlineFrom(host.Clock.NowMs, settings);
@@ -427,20 +557,29 @@ internal sealed class KvService(
     private ReadOutcome RefuseRead(RefusalReason reason, in ReadConstraints constraints)
     {
         long revision = View?.Revision ?? 0;
-        return ReadOutcome.Refused(reason == RefusalReason.TimedOut && constraints.MinRevision > revision
-            ? new Problem(ProblemType.Timeout,
-                $"This node did not reach revision {constraints.MinRevision} in time; it is at {revision}. Ask another node, or try again.")
-            : OutcomeMapper.OfRead(reason)!);
+        return ReadOutcome.Refused(
+            reason == RefusalReason.TimedOut && constraints.MinRevision > revision
+                ? new Problem(
+                    ProblemType.Timeout,
+                    $"This node did not reach revision {constraints.MinRevision} in time; it is at {revision}. Ask another node, or try again."
+                )
+                : OutcomeMapper.OfRead(reason)!
+        );
     }
 
-    private Problem ValueTooLong() => new(ProblemType.ValueTooLarge, $"The value is longer than {MaxValueBytes} bytes (the cluster's setting valueBytesMax).");
+    private Problem ValueTooLong() =>
+        new(
+            ProblemType.ValueTooLarge,
+            $"The value is longer than {MaxValueBytes} bytes (the cluster's setting valueBytesMax)."
+        );
 
     private ReadOutcome TakeView(in ServiceCallContext call, in ReadConstraints constraints)
     {
         long stalenessMs = -1;
         if (constraints.IsStale)
         {
-            // Read the FreshAsOfMs timestamp first and the view second, so that the response never understates the age of the data.
+            // Read the FreshAsOfMs timestamp first and the view second, so that the response never understates the age
+            // of the data.
             long freshAsOfMs = Replica.Status.FreshAsOfMs;
             stalenessMs = freshAsOfMs < 0 ? ReadOutcome.UnknownAge : Math.Max(0, host.Clock.NowMs - freshAsOfMs);
         }
@@ -448,7 +587,9 @@ internal sealed class KvService(
         KvReader? reader = constraints.ReadsKeys ? Replica.OpenReader() : null;
         KvView? view = constraints.ReadsKeys ? reader?.View : View;
         Problem? problem = CheckView(view, constraints, stalenessMs);
-        Action<KeyRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false } ? traffic.Sample(call.Caller) : null;
+        Action<KeyRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false }
+            ? traffic.Sample(call.Caller)
+            : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null || observer is not null))
         {
             AccountPermissions granted = call.Caller.PermissionsBy(rules, host);
@@ -463,7 +604,9 @@ internal sealed class KvService(
         }
 
         long revision = constraints.Revision ?? view?.Revision ?? 0;
-        problem ??= constraints.At is { } at ? MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision) : null;
+        problem ??= constraints.At is { } at
+            ? MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision)
+            : null;
         if (problem is not null)
         {
             reader?.Dispose();
@@ -471,7 +614,12 @@ internal sealed class KvService(
         }
 
         call.Audit?.Revision = revision;
-        return new ReadOutcome(view, null) { Revision = revision, StalenessMs = stalenessMs, Reader = reader };
+        return new ReadOutcome(view, null)
+        {
+            Revision = revision,
+            StalenessMs = stalenessMs,
+            Reader = reader,
+        };
     }
 
     private Problem? CheckView(KvView? view, in ReadConstraints constraints, long stalenessMs)
@@ -496,26 +644,41 @@ internal sealed class KvService(
             return null;
         }
 
-        return constraints.Continues ? CheckContinued(view, revision, constraints.IsStale) : MomentResolver.CheckReadable(view, revision, constraints.IsStale);
+        return constraints.Continues
+            ? CheckContinued(view, revision, constraints.IsStale)
+            : MomentResolver.CheckReadable(view, revision, constraints.IsStale);
     }
 
     private static Problem TooStale(long stalenessMs, long maxMs)
     {
-        string age = stalenessMs == ReadOutcome.UnknownAge ? "has had no contact with a leader yet" : $"may be {stalenessMs} ms behind";
-        return new Problem(ProblemType.TooStale, $"This node {age}, but max_staleness allows only {maxMs} ms. Ask another node, or try again.");
+        string age =
+            stalenessMs == ReadOutcome.UnknownAge
+                ? "has had no contact with a leader yet"
+                : $"may be {stalenessMs} ms behind";
+        return new Problem(
+            ProblemType.TooStale,
+            $"This node {age}, but max_staleness allows only {maxMs} ms. Ask another node, or try again."
+        );
     }
 
     /// <summary>Checks that a list can continue at the revision of its first page.</summary>
     /// <returns>Null if the list can continue.</returns>
-    private static Problem? CheckContinued(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
-    {
-        RevisionAvailability.Readable => null,
-        RevisionAvailability.Compacted => new Problem(ProblemType.Compacted,
-            $"The list was at revision {revision}, but history now begins at {view.CompactedRevision}. Start again without the cursor."),
-        _ => isStale
-            ? new Problem(ProblemType.NotCaughtUp,
-                $"The list is at revision {revision}, but this node is only at {view.Revision}. Try again, or ask for a linearizable read.")
-            : new Problem(ProblemType.InvalidCursor,
-                $"The cursor belongs to revision {revision}, but the store is only at {view.Revision}. The cursor comes from another cluster."),
-    };
+    private static Problem? CheckContinued(KvView view, long revision, bool isStale) =>
+        view.ReadabilityOf(revision) switch
+        {
+            RevisionAvailability.Readable => null,
+            RevisionAvailability.Compacted => new Problem(
+                ProblemType.Compacted,
+                $"The list was at revision {revision}, but history now begins at {view.CompactedRevision}. Start again without the cursor."
+            ),
+            _ => isStale
+                ? new Problem(
+                    ProblemType.NotCaughtUp,
+                    $"The list is at revision {revision}, but this node is only at {view.Revision}. Try again, or ask for a linearizable read."
+                )
+                : new Problem(
+                    ProblemType.InvalidCursor,
+                    $"The cursor belongs to revision {revision}, but the store is only at {view.Revision}. The cursor comes from another cluster."
+                ),
+        };
 }

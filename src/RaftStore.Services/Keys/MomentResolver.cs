@@ -24,13 +24,17 @@ internal static class MomentResolver
         if (first < view.CompactedRevision && revision <= view.CompactedRevision)
         {
             string next = reader.TimeAfter(view.CompactedRevision) is > 0 and long nextMs
-                ? $", which lasted until {Moment.Format(DateTimeOffset.FromUnixTimeMilliseconds(nextMs))}" : "";
-            return new Problem(ProblemType.Compacted,
+                ? $", which lasted until {Moment.Format(DateTimeOffset.FromUnixTimeMilliseconds(nextMs))}"
+                : "";
+            return new Problem(
+                ProblemType.Compacted,
                 $"The history of {Moment.Format(time)} has been compacted. The oldest revision left is {view.CompactedRevision}{next}. "
-                + "Older data is only in backups.");
+                    + "Older data is only in backups."
+            );
         }
 
-        // The state notices a clock that is ahead only once another follows it. Until then, a change that is dated in the future gives it away.
+        // The state notices a clock that is ahead only once another follows it. Until then, a change that is dated in
+        // the future gives it away.
         long latestMs = now.ToUnixTimeMilliseconds() + Timeline.ToleranceMs;
         if (time.ToUnixTimeMilliseconds() <= latestMs && reader.TimeAfter(revision) > latestMs)
         {
@@ -40,32 +44,41 @@ internal static class MomentResolver
         string why = view.FirstDatedRevision() switch
         {
             null => "Revisions have no time until the upgrade is finalized (kvctl upgrade finalize).",
-            long dated when first < dated - 1 || (first == 1 && dated > 2) => $"The history has no times before revision {dated}.",
+            long dated when first < dated - 1 || (first == 1 && dated > 2) =>
+                $"The history has no times before revision {dated}.",
             _ => "A leader's clock was wrong around then, or this node's is.",
         };
-        return first == revision ? null : new Problem(ProblemType.TimeInDoubt,
-            $"{why} At {Moment.Format(time)}, the store was at one of the revisions {Math.Max(first, view.CompactedRevision)} to {revision}"
-            + $"{(first < view.CompactedRevision ? ", or at a compacted one" : "")}. Choose one with kvctl log, and give it instead.");
+        return first == revision
+            ? null
+            : new Problem(
+                ProblemType.TimeInDoubt,
+                $"{why} At {Moment.Format(time)}, the store was at one of the revisions {Math.Max(first, view.CompactedRevision)} to {revision}"
+                    + $"{(first < view.CompactedRevision ? ", or at a compacted one" : "")}. Choose one with kvctl log, and give it instead."
+            );
     }
 
     /// <summary>Checks that a revision can be read.</summary>
     /// <returns>The error, or null.</returns>
-    public static Problem? CheckReadable(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
-    {
-        RevisionAvailability.Readable => null,
-        RevisionAvailability.Compacted => new Problem(ProblemType.Compacted,
-            $"Revision {revision} has been compacted. The oldest one left is {view.CompactedRevision}.")
+    public static Problem? CheckReadable(KvView view, long revision, bool isStale) =>
+        view.ReadabilityOf(revision) switch
         {
-            StoreRevision = view.Revision,
-        },
-        RevisionAvailability.Future => new Problem(
-            ProblemType.FutureRevision,
-            isStale
-                ? $"This node is only at revision {view.Revision}. Use min_revision to wait for a later one."
-                : $"The store is only at revision {view.Revision}.")
-        {
-            StoreRevision = view.Revision,
-        },
-        _ => throw new ArgumentOutOfRangeException(nameof(revision), revision, "Unknown readability."),
-    };
+            RevisionAvailability.Readable => null,
+            RevisionAvailability.Compacted => new Problem(
+                ProblemType.Compacted,
+                $"Revision {revision} has been compacted. The oldest one left is {view.CompactedRevision}."
+            )
+            {
+                StoreRevision = view.Revision,
+            },
+            RevisionAvailability.Future => new Problem(
+                ProblemType.FutureRevision,
+                isStale
+                    ? $"This node is only at revision {view.Revision}. Use min_revision to wait for a later one."
+                    : $"The store is only at revision {view.Revision}."
+            )
+            {
+                StoreRevision = view.Revision,
+            },
+            _ => throw new ArgumentOutOfRangeException(nameof(revision), revision, "Unknown readability."),
+        };
 }

@@ -1,8 +1,14 @@
 namespace RaftStore.Services.Leases;
 
-/// <summary>Batches requests about leases. One batch is in flight at a time, and the requests that arrive meanwhile share the next. If they do not fit into
-/// one batch, the connections take turns, so that a flood on one connection cannot make other clients' leases expire. Thread-safe.</summary>
-/// <param name="sendAsync">Sends at most <see cref="RenewLeasesCommand.MaxCount"/> ids, and returns a result for each. It must end by a deadline.</param>
+/// <summary>
+/// Batches requests about leases. One batch is in flight at a time, and the requests that arrive meanwhile share the
+/// next. If they do not fit into one batch, the connections take turns, so that a flood on one connection cannot make
+/// other clients' leases expire. Thread-safe.
+/// </summary>
+/// <param name="sendAsync">
+/// Sends at most <see cref="RenewLeasesCommand.MaxCount"/> ids, and returns a result for each. It must end by a
+/// deadline.
+/// </param>
 internal sealed class LeaseBatcher<T>(Supervisor supervisor, Func<long[], Task<T[]>> sendAsync)
 {
     private readonly Lock _gate = new();

@@ -6,13 +6,20 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Leases;
 
-/// <summary>Renews and revokes leases for every API, and reports their remaining time. Grants are ordinary writes of the <see cref="KvService"/>.
-/// Thread-safe.</summary>
-/// <remarks>Most renewals stay in the leader's memory (ADR 42). Whatever cannot be confirmed that way at once goes through the log, which also finds the reason
-/// for a refusal.</remarks>
+/// <summary>
+/// Renews and revokes leases for every API, and reports their remaining time. Grants are ordinary writes of the
+/// <see cref="KvService"/>. Thread-safe.
+/// </summary>
+/// <remarks>
+/// Most renewals stay in the leader's memory (ADR 42). Whatever cannot be confirmed that way at once goes through the
+/// log, which also finds the reason for a refusal.
+/// </remarks>
 internal sealed class LeaseService
 {
-    /// <summary>How long a caller waits for the leader before it does without a lease's remaining time or a read index, in milliseconds.</summary>
+    /// <summary>
+    /// How long a caller waits for the leader before it does without a lease's remaining time or a read index, in
+    /// milliseconds.
+    /// </summary>
     private const int QueryTimeoutMs = 500;
 
     private static readonly ServiceCallContext OwnCall = new(Caller.Cluster, RequiredPermission.Authenticated);
@@ -25,7 +32,10 @@ internal sealed class LeaseService
     private readonly LeaseBatcher<ChangeOutcome> _logged;
     private readonly LeaseBatcher<long?> _queries;
 
-    /// <summary>True from a renewal in memory that took too long until a quick one through the log. A distant or lagging node would fail every time.</summary>
+    /// <summary>
+    /// True from a renewal in memory that took too long until a quick one through the log. A distant or lagging node
+    /// would fail every time.
+    /// </summary>
     private volatile bool _isTooSlow;
 
     public LeaseService(ReplicaHost host, KvService store, Authorizer permissions)
@@ -46,10 +56,12 @@ internal sealed class LeaseService
     {
         call.Audit?.Lease = id;
 
-        // The permission is checked here and not by the state machine, so that one batch can renew the leases of many callers.
+        // The permission is checked here and not by the state machine, so that one batch can renew the leases of many
+        // callers.
         Problem? refused = await AuthorizeAsync(call, id);
 
-        // A request with an idempotency key is proposed even if the lease is gone. It may be a retry, which must get its original result.
+        // A request with an idempotency key is proposed even if the lease is gone. It may be a retry, which must get
+        // its original result.
         bool isGuarded = call.Guard is not null && (refused is null || refused.Type == ProblemType.LeaseNotFound);
 
         // A node that is too slow to catch up can still forward a write, whose permission the state machine checks.
@@ -83,9 +95,16 @@ internal sealed class LeaseService
         return EndAsync(call, new RevokeLeaseCommand(id), _ => id);
     }
 
-    /// <summary>Proposes a command that may end a lease. The command does not name the lease's keys, so they are looked up for the audit log.</summary>
+    /// <summary>
+    /// Proposes a command that may end a lease. The command does not name the lease's keys, so they are looked up for
+    /// the audit log.
+    /// </summary>
     /// <param name="leaseIn">Returns the lease that the command would end in a state; 0 for none.</param>
-    public async ValueTask<ChangeOutcome> EndAsync<TCommand>(ServiceCallContext call, TCommand command, Func<KvView, long> leaseIn)
+    public async ValueTask<ChangeOutcome> EndAsync<TCommand>(
+        ServiceCallContext call,
+        TCommand command,
+        Func<KvView, long> leaseIn
+    )
         where TCommand : IKvCommand
     {
         if (call.Audit is not { } audit)
@@ -105,8 +124,10 @@ internal sealed class LeaseService
     }
 
     /// <summary>How long a lease of a view lives without another renewal, in milliseconds.</summary>
-    /// <remarks>Only the leader knows this for a lease that it renews in memory. If it does not respond, the result is the whole TTL, which the next leader
-    /// would give the lease.</remarks>
+    /// <remarks>
+    /// Only the leader knows this for a lease that it renews in memory. If it does not respond, the result is the whole
+    /// TTL, which the next leader would give the lease.
+    /// </remarks>
     public async Task<long> RemainingMsAsync(ServiceCallContext call, KvView view, KvLease lease)
     {
         if (!lease.IsRenewedInMemory)
@@ -118,17 +139,31 @@ internal sealed class LeaseService
         return atLeaderMs ?? view.RemainingMsOf(lease);
     }
 
-    /// <summary>Pairs leases with their <see cref="RemainingMsAsync"/>. It asks for one batch at a time, as the enumeration reaches it.</summary>
-    public IEnumerable<(KvLease Lease, Task<long> RemainingMs)> WithRemainingTime(ServiceCallContext call, KvView view, IEnumerable<KvLease> leases) =>
-        leases.Chunk(RenewLeasesCommand.MaxCount).SelectMany(batch => Array.ConvertAll(batch, lease => (lease, RemainingMsAsync(call, view, lease))));
+    /// <summary>
+    /// Pairs leases with their <see cref="RemainingMsAsync"/>. It asks for one batch at a time, as the enumeration
+    /// reaches it.
+    /// </summary>
+    public IEnumerable<(KvLease Lease, Task<long> RemainingMs)> WithRemainingTime(
+        ServiceCallContext call,
+        KvView view,
+        IEnumerable<KvLease> leases
+    ) =>
+        leases
+            .Chunk(RenewLeasesCommand.MaxCount)
+            .SelectMany(batch => Array.ConvertAll(batch, lease => (lease, RemainingMsAsync(call, view, lease))));
 
     private static ChangeOutcome OutcomeOf(KvResult renewal) => new(renewal, OutcomeMapper.OfResult(renewal));
 
-    /// <returns>The result of a renewal that the leader has noted; null if the lease must be renewed through the log.</returns>
+    /// <returns>
+    /// The result of a renewal that the leader has noted; null if the lease must be renewed through the log.
+    /// </returns>
     private static KvResult? Confirm(KvView view, long id, LeaseTime atLeader)
     {
         // If the times differ, the leader may have renewed an earlier lease with the same id.
-        if (view.Table<LeasesView>().Find(id) is not { IsRenewable: true } lease || lease.RenewedMs != atLeader.LoggedMs)
+        if (
+            view.Table<LeasesView>().Find(id) is not { IsRenewable: true } lease
+            || lease.RenewedMs != atLeader.LoggedMs
+        )
         {
             return null;
         }
@@ -136,12 +171,14 @@ internal sealed class LeaseService
         return new KvResult(KvStatus.Done, view.Revision, 0, 0, null) { Lease = new LeaseGrant(id, lease.TtlMs) };
     }
 
-    private bool CanRenewInMemory(long id) => !_isTooSlow && View?.Table<LeasesView>().Find(id) is { IsRenewedInMemory: true, IsRenewable: true };
+    private bool CanRenewInMemory(long id) =>
+        !_isTooSlow && View?.Table<LeasesView>().Find(id) is { IsRenewedInMemory: true, IsRenewable: true };
 
     /// <returns>For each lease, its result; null if it must be renewed through the log.</returns>
     private async Task<KvResult?[]> RenewInMemoryAsync(long[] ids)
     {
-        // The read shows that no newer leader existed when the renewals arrived, and brings every revocation before them to this node.
+        // The read shows that no newer leader existed when the renewals arrived, and brings every revocation before
+        // them to this node.
         long deadlineMs = _host.Clock.NowMs + LeaseReport.ResponseTimeMs;
         Task<LeaseReport?> renewing = _host.StartedReplica.AskAboutLeasesAsync(ids, renews: true, deadlineMs).AsTask();
         bool isConfirmed = await _host.StartedReplica.ConfirmReadAsync(deadlineMs) == RefusalReason.None;
@@ -174,7 +211,9 @@ internal sealed class LeaseService
         return [.. outcome.Result.Parts.Select(OutcomeOf)];
     }
 
-    /// <summary>Renews a lease in an entry of its own, which carries the call's credential, idempotency key and fence.</summary>
+    /// <summary>
+    /// Renews a lease in an entry of its own, which carries the call's credential, idempotency key and fence.
+    /// </summary>
     private async Task<ChangeOutcome> RenewAloneAsync(ServiceCallContext call, long id)
     {
         ChangeOutcome outcome = await _store.WriteAsync(call with { IsRenewal = true }, new RenewLeasesCommand([id]));
@@ -183,7 +222,11 @@ internal sealed class LeaseService
 
     private async Task<long?[]> QueryAsync(long[] ids)
     {
-        LeaseReport? report = await _host.StartedReplica.AskAboutLeasesAsync(ids, renews: false, _host.Clock.NowMs + QueryTimeoutMs);
+        LeaseReport? report = await _host.StartedReplica.AskAboutLeasesAsync(
+            ids,
+            renews: false,
+            _host.Clock.NowMs + QueryTimeoutMs
+        );
         if (report is null)
         {
             return new long?[ids.Length];
@@ -195,7 +238,8 @@ internal sealed class LeaseService
     /// <returns>Null if the caller may renew the lease.</returns>
     private async ValueTask<Problem?> AuthorizeAsync(ServiceCallContext call, long id)
     {
-        // A cluster that never had a user saves the round trip. In any other, authentication may have just been turned on.
+        // A cluster that never had a user saves the round trip. In any other, authentication may have just been turned
+        // on.
         if (call.Caller.Account == AuthAccount.ClusterNumber || _permissions.Rules is { Revision: 0 })
         {
             return null;

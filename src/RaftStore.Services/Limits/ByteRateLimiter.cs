@@ -3,13 +3,18 @@ using RaftStore.Node;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so a single request or response may exceed the rate limit.
-/// Once the limit is exceeded, acquisitions fail until the excess has drained. To test whether the limit is exceeded, acquire 0 bytes.</summary>
+/// <summary>
+/// Limits bytes per second. The length of a request or response is not known in advance, so a single request or
+/// response may exceed the rate limit. Once the limit is exceeded, acquisitions fail until the excess has drained. To
+/// test whether the limit is exceeded, acquire 0 bytes.
+/// </summary>
 internal sealed class ByteRateLimiter(long bytesPerSecond, NodeClock clock) : RateLimiter
 {
     private readonly Lock _gate = new();
 
-    /// <summary>The number of bytes in the leaky bucket. The bucket drains at the configured number of bytes per second.</summary>
+    /// <summary>
+    /// The number of bytes in the leaky bucket. The bucket drains at the configured number of bytes per second.
+    /// </summary>
     private long _used;
     private long _countedMs = clock.NowMs;
 
@@ -43,7 +48,10 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, NodeClock clock) : Ra
     }
 
     /// <inheritdoc/>
-    protected override ValueTask<RateLimitLease> AcquireAsyncCore(int permitCount, CancellationToken cancellationToken) => new(AttemptAcquireCore(permitCount));
+    protected override ValueTask<RateLimitLease> AcquireAsyncCore(
+        int permitCount,
+        CancellationToken cancellationToken
+    ) => new(AttemptAcquireCore(permitCount));
 
     private void Refill()
     {

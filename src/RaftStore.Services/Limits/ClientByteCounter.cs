@@ -22,7 +22,10 @@ internal sealed class ClientByteCounter(ClientLimits limits, ClientId client)
         _unread = buffer.Length;
     }
 
-    /// <summary>Records how much of the last read was consumed. Unconsumed bytes appear again in the next read, and must not be counted twice.</summary>
+    /// <summary>
+    /// Records how much of the last read was consumed. Unconsumed bytes appear again in the next read, and must not be
+    /// counted twice.
+    /// </summary>
     public void Consumed(SequencePosition upTo)
     {
         _unread = _last.Slice(upTo).Length;

@@ -6,14 +6,25 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Per-client limits on requests, bytes, connections and watches. The limiters drop the state of idle clients automatically.</summary>
+/// <summary>
+/// Per-client limits on requests, bytes, connections and watches. The limiters drop the state of idle clients
+/// automatically.
+/// </summary>
 internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) : IDisposable
 {
-    /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
+    /// <summary>
+    /// The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.
+    /// </summary>
     private const int PeriodMs = 100;
 
-    private readonly LazyPartitionedLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
-    private readonly LazyPartitionedLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit, new NodeClock(time)));
+    private readonly LazyPartitionedLimiter<ClientId>? _requests = Make(
+        settings.RequestsPerSecond,
+        limit => new TokenBucketRateLimiter(PerSecond(limit))
+    );
+    private readonly LazyPartitionedLimiter<ClientId>? _bytes = Make(
+        settings.ClientBytesPerSecond,
+        limit => new ByteRateLimiter(limit, new NodeClock(time))
+    );
     private readonly LazyPartitionedLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
     private readonly LazyPartitionedLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
 
@@ -35,14 +46,24 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
     {
         if (_bytes is not null && !Has(_bytes, client, permits: 0))
         {
-            return new Problem(ProblemType.RateLimited, "This client sends and receives more bytes per second than --byte-rate-limit allows. Slow down.");
+            return new Problem(
+                ProblemType.RateLimited,
+                "This client sends and receives more bytes per second than --byte-rate-limit allows. Slow down."
+            );
         }
 
         return _requests is null || Has(_requests, client, permits: 1)
-            ? null : new Problem(ProblemType.RateLimited, "This client sends more requests per second than --rate-limit allows. Slow down.");
+            ? null
+            : new Problem(
+                ProblemType.RateLimited,
+                "This client sends more requests per second than --rate-limit allows. Slow down."
+            );
     }
 
-    /// <summary>Counts bytes that a client has sent or received. A client that exceeds its allowance must wait until the excess has drained.</summary>
+    /// <summary>
+    /// Counts bytes that a client has sent or received. A client that exceeds its allowance must wait until the excess
+    /// has drained.
+    /// </summary>
     public void CountBytes(ClientId client, long bytes)
     {
         if (bytes > 0)
@@ -59,10 +80,11 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
     /// <returns>Null if the client has too many watches.</returns>
     public IDisposable? TakeWatch(ClientId client) => Take(_watches, client);
 
-    private static LazyPartitionedLimiter<ClientId>? Make(long limit, Func<int, RateLimiter> make) => limit == 0
-        ? null : new(client => RateLimitPartition.Get(client, _ => make((int)limit)));
+    private static LazyPartitionedLimiter<ClientId>? Make(long limit, Func<int, RateLimiter> make) =>
+        limit == 0 ? null : new(client => RateLimitPartition.Get(client, _ => make((int)limit)));
 
-    private static ConcurrencyLimiter AtATime(int limit) => new(new ConcurrencyLimiterOptions { PermitLimit = limit, QueueLimit = 0 });
+    private static ConcurrencyLimiter AtATime(int limit) =>
+        new(new ConcurrencyLimiterOptions { PermitLimit = limit, QueueLimit = 0 });
 
     private static TokenBucketRateLimiterOptions PerSecond(int limit)
     {
@@ -104,9 +126,7 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
     {
         public static readonly NoOpDisposable Instance = new();
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }
 
@@ -116,7 +136,8 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
 internal readonly record struct ClientId(long Account, IPAddress? Address)
 {
     /// <summary>The client of a request.</summary>
-    public static ClientId Of(Caller caller) => caller.IsAuthenticated ? new ClientId(caller.Account, null) : OfAddress(caller.From);
+    public static ClientId Of(Caller caller) =>
+        caller.IsAuthenticated ? new ClientId(caller.Account, null) : OfAddress(caller.From);
 
     /// <summary>A client that is identified only by its address.</summary>
     public static ClientId OfAddress(IPAddress? address) => new(0, address ?? IPAddress.None);

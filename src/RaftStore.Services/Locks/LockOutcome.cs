@@ -15,9 +15,13 @@ internal readonly record struct LockOutcome(LockTicket? Ticket, bool IsHolder, P
 /// <summary>One request's share in a claim.</summary>
 /// <param name="Claim">The claim as the request found or created it.</param>
 /// <param name="Request">The request's <see cref="AcquireLockCommand.RequestOf"/>.</param>
-/// <param name="Revision">The revision at which the request created or found the claim. etcd responds to a campaign with it.</param>
+/// <param name="Revision">
+/// The revision at which the request created or found the claim. etcd responds to a campaign with it.
+/// </param>
 internal sealed record LockTicket(LockClaim Claim, long Request, long Revision)
 {
-    /// <summary>True once this node has seen a later request share the claim. That request deletes the claim if it gives up.</summary>
+    /// <summary>
+    /// True once this node has seen a later request share the claim. That request deletes the claim if it gives up.
+    /// </summary>
     public bool IsSuperseded { get; set; }
 }

@@ -7,21 +7,34 @@ using RaftStore.Services.Leases;
 namespace RaftStore.Services.Locks;
 
 /// <summary>Takes locks and wins elections for the callers of both APIs (ADR 48). Thread-safe.</summary>
-/// <remarks>A retry shares its claim with the request that it repeats, which may still run on another node. One rule keeps the two from harming each other:
-/// a request that gives up deletes the claim only if no later request has asked for it.</remarks>
-internal sealed class LockService(ReplicaHost host, KvService store, LeaseService leases, Authorizer permissions, ServerSettings settings)
+/// <remarks>
+/// A retry shares its claim with the request that it repeats, which may still run on another node. One rule keeps the
+/// two from harming each other: a request that gives up deletes the claim only if no later request has asked for it.
+/// </remarks>
+internal sealed class LockService(
+    ReplicaHost host,
+    KvService store,
+    LeaseService leases,
+    Authorizer permissions,
+    ServerSettings settings
+)
 {
     /// <summary>The pause before a failed step is repeated, in milliseconds.</summary>
     private const int RetryMs = 250;
 
-    /// <summary>How long a request keeps trying to delete its key, in milliseconds. If it fails, the key ends only with its lease.</summary>
+    /// <summary>
+    /// How long a request keeps trying to delete its key, in milliseconds. If it fails, the key ends only with its
+    /// lease.
+    /// </summary>
     private const int MaxLeavingMs = 60_000;
 
     /// <summary>Errors with this status or a higher one come from the cluster, not from the request.</summary>
     private const int ServerErrorStatus = 500;
 
-    private static readonly Problem Lost = new(ProblemType.LockNotHeld,
-        "You are no longer in this lock's queue: your key or its lease has ended. Ask again, with a new Idempotency-Key if you sent one.");
+    private static readonly Problem Lost = new(
+        ProblemType.LockNotHeld,
+        "You are no longer in this lock's queue: your key or its lease has ended. Ask again, with a new Idempotency-Key if you sent one."
+    );
 
     private readonly LockWaiters _waiters = new(host, settings.MaxElectionTimeoutMs);
 
@@ -43,9 +56,18 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         return new LockOutcome(ticket, AcquireLockCommand.IsHolder(result));
     }
 
-    /// <summary>Waits until the claim of an earlier <see cref="JoinAsync"/> holds its lock. If it does not by then, the claim keeps its place.</summary>
+    /// <summary>
+    /// Waits until the claim of an earlier <see cref="JoinAsync"/> holds its lock. If it does not by then, the claim
+    /// keeps its place.
+    /// </summary>
     /// <param name="waitMs">The longest wait, in milliseconds.</param>
-    public async ValueTask<LockOutcome> WaitForTurnAsync(ServiceCallContext call, byte[] name, long lease, long waitMs, CancellationToken caller)
+    public async ValueTask<LockOutcome> WaitForTurnAsync(
+        ServiceCallContext call,
+        byte[] name,
+        long lease,
+        long waitMs,
+        CancellationToken caller
+    )
     {
         long endMs = host.Clock.NowMs + waitMs;
         call.Audit?.Lease = lease;
@@ -65,12 +87,19 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         return await WaitAsync(call, new LockTicket(claim, Request: 0, claim.Token), ttlMs: 0, endMs, caller);
     }
 
-    /// <summary>Joins a lock's queue, and waits for the lock. A request that does not get it leaves the queue.</summary>
+    /// <summary>
+    /// Joins a lock's queue, and waits for the lock. A request that does not get it leaves the queue.
+    /// </summary>
     /// <param name="request">If it names no lease, the lease that it gets is renewed during the wait.</param>
     /// <param name="waitMs">The longest wait, in milliseconds.</param>
     /// <param name="caller">Cancelled when the caller disconnects.</param>
     /// <returns>The claim that holds the lock, or an error.</returns>
-    public async ValueTask<LockOutcome> AcquireAsync(ServiceCallContext call, AcquireLockCommand request, long waitMs, CancellationToken caller)
+    public async ValueTask<LockOutcome> AcquireAsync(
+        ServiceCallContext call,
+        AcquireLockCommand request,
+        long waitMs,
+        CancellationToken caller
+    )
     {
         long endMs = host.Clock.NowMs + waitMs;
         bool isIdempotent = call.Guard?.OnceKey is not null;
@@ -80,7 +109,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         call = call with { Guard = null };
         if (isIdempotent && outcome.Ticket is not null)
         {
-            // The result may be the remembered one of an earlier request, so this request must ask for the claim itself.
+            // The result may be the remembered one of an earlier request, so this request must ask for the claim
+            // itself.
             LockOutcome repeated = await RepeatAsync(call, outcome.Ticket.Claim, request.TtlMs);
             if (outcome.IsHolder && repeated.Problem == Lost)
             {
@@ -95,7 +125,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         {
             outcome = await WaitOrLeaveAsync(call, request, outcome, endMs, caller);
 
-            // The request joins the queue again if the lease that it renews has expired during an outage, or if another request has deleted its key.
+            // The request joins the queue again if the lease that it renews has expired during an outage, or if another
+            // request has deleted its key.
             if (outcome.Problem != Lost || isIdempotent || (request.Lease != 0 && !ticket.IsSuperseded))
             {
                 break;
@@ -111,8 +142,9 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     /// <returns>Null on success; otherwise the error.</returns>
     public async ValueTask<Problem?> ReleaseAsync(ServiceCallContext call, byte[] name, long token)
     {
-        ChangeOutcome released = await leases.EndAsync(
-            call, new ReleaseLockCommand(name, token), view => view.Locks.Holder(name) is { Owner: not null } holder ? holder.Lease : 0);
+        ChangeOutcome released = await leases.EndAsync(call, new ReleaseLockCommand(name, token), view =>
+            view.Locks.Holder(name) is { Owner: not null } holder ? holder.Lease : 0
+        );
         if (released.Problem?.Type != ProblemType.FenceFailed)
         {
             return released.Problem;
@@ -123,7 +155,10 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             return new Problem(ProblemType.LockNotHeld, "Nobody holds this lock. It may have expired.");
         }
 
-        return new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can release it.") { Owner = released.Problem.Owner };
+        return new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can release it.")
+        {
+            Owner = released.Problem.Owner,
+        };
     }
 
     private static Problem Explain(Problem refused)
@@ -135,14 +170,23 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
 
         if (refused.Type == ProblemType.ConditionFailed)
         {
-            return refused with { Detail = "The key NAME/LEASE of this request exists, but does not have that lease. Delete it, or use another lease." };
+            return refused with
+            {
+                Detail =
+                    "The key NAME/LEASE of this request exists, but does not have that lease. Delete it, or use another lease.",
+            };
         }
 
         return refused;
     }
 
     private async Task<LockOutcome> WaitOrLeaveAsync(
-        ServiceCallContext call, AcquireLockCommand request, LockOutcome joined, long endMs, CancellationToken caller)
+        ServiceCallContext call,
+        AcquireLockCommand request,
+        LockOutcome joined,
+        long endMs,
+        CancellationToken caller
+    )
     {
         LockTicket ticket = joined.Ticket!;
         if (joined.IsHolder && (ticket.Request != 0 || !caller.IsCancellationRequested))
@@ -175,8 +219,11 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         if (!await TryLeaveAsync(cleanup, ticket, revokes))
         {
             host.Supervisor.Start(Job.Request, () => KeepLeavingAsync(cleanup, ticket, revokes));
-            Problem problem = waited.Problem ?? new(ProblemType.Timeout,
-                "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires.");
+            Problem problem = waited.Problem
+                ?? new(
+                    ProblemType.Timeout,
+                    "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires."
+                );
             return LockOutcome.Refused(problem with { IsOutcomeUnknown = true });
         }
 
@@ -184,15 +231,28 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     }
 
     /// <summary>Waits until a claim holds its lock.</summary>
-    /// <param name="ttlMs">The TTL of a lease that this request must renew meanwhile; 0 if the client renews it.</param>
+    /// <param name="ttlMs">
+    /// The TTL of a lease that this request must renew meanwhile; 0 if the client renews it.
+    /// </param>
     /// <returns>After a timeout or a cancellation, the claim that still waits.</returns>
-    private async Task<LockOutcome> WaitAsync(ServiceCallContext call, LockTicket ticket, long ttlMs, long endMs, CancellationToken caller)
+    private async Task<LockOutcome> WaitAsync(
+        ServiceCallContext call,
+        LockTicket ticket,
+        long ttlMs,
+        long endMs,
+        CancellationToken caller
+    )
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
         while (!end.IsCancellationRequested)
         {
             long leftMs = endMs - host.Clock.NowMs;
-            bool isWoken = await WaitForChangeAsync(call.Caller, ticket, ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs, end.Token);
+            bool isWoken = await WaitForChangeAsync(
+                call.Caller,
+                ticket,
+                ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs,
+                end.Token
+            );
             if (end.IsCancellationRequested || (!isWoken && host.Clock.NowMs >= endMs))
             {
                 break;
@@ -204,7 +264,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
                 return turn;
             }
 
-            // A client that renews its own lease can try another node. Otherwise nobody would keep the claim alive, so this request outlasts an outage.
+            // A client that renews its own lease can try another node. Otherwise nobody would keep the claim alive, so
+            // this request outlasts an outage.
             bool outlasts = ttlMs > 0 && turn.Problem?.Type.Status >= ServerErrorStatus && host.Clock.NowMs < endMs;
             if (turn.Problem is not null && !outlasts)
             {
@@ -222,12 +283,22 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             }
         }
 
-        Problem? refused = host.Stopping.IsCancellationRequested ? OutcomeMapper.ShuttingDown() : Authorize(call, ticket.Claim.Name.Span);
+        Problem? refused = host.Stopping.IsCancellationRequested
+            ? OutcomeMapper.ShuttingDown()
+            : Authorize(call, ticket.Claim.Name.Span);
         return refused is null ? new LockOutcome(ticket, IsHolder: false) : LockOutcome.Refused(refused);
     }
 
-    /// <summary>Like <see cref="LockWaiters.WaitAsync"/>, but also wakes a caller who may no longer hold the lock, so that it leaves the queue.</summary>
-    private async Task<bool> WaitForChangeAsync(Caller caller, LockTicket ticket, long waitMs, CancellationToken cancellationToken)
+    /// <summary>
+    /// Like <see cref="LockWaiters.WaitAsync"/>, but also wakes a caller who may no longer hold the lock, so that it
+    /// leaves the queue.
+    /// </summary>
+    private async Task<bool> WaitForChangeAsync(
+        Caller caller,
+        LockTicket ticket,
+        long waitMs,
+        CancellationToken cancellationToken
+    )
     {
         if (!caller.IsAuthenticated)
         {
@@ -237,13 +308,18 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         KeyRange keys = LockClaim.RangeOf(ticket.Claim.Name.Span);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task<bool> turn = _waiters.WaitAsync(ticket, waitMs, end.Token);
-        Task first = await Task.WhenAny(turn, permissions.WhenDeniedAsync(caller, granted => granted.MayWrite(keys), end.Token));
+        Task first = await Task.WhenAny(
+            turn,
+            permissions.WhenDeniedAsync(caller, granted => granted.MayWrite(keys), end.Token)
+        );
         await end.CancelOnContextAsync();
         return first != turn || await turn;
     }
 
-    /// <summary>Finds out whether a claim holds its lock. This node may be behind, so it catches up first, with a renewal or a read. The renewal also gives
-    /// a new holder its whole TTL.</summary>
+    /// <summary>
+    /// Finds out whether a claim holds its lock. This node may be behind, so it catches up first, with a renewal or a
+    /// read. The renewal also gives a new holder its whole TTL.
+    /// </summary>
     private async Task<LockOutcome> CheckTurnAsync(ServiceCallContext call, LockTicket ticket, long ttlMs)
     {
         LockClaim claim = ticket.Claim;
@@ -292,14 +368,22 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
 
     /// <summary>Asks for an existing claim again, so that no earlier request can delete it.</summary>
     private ValueTask<LockOutcome> RepeatAsync(ServiceCallContext call, LockClaim claim, long ttlMs) =>
-        JoinAsync(call, new AcquireLockCommand(claim.Name.ToArray(), Owner: "", ttlMs, Waits: true) { Lease = claim.Lease, MustExist = true });
+        JoinAsync(
+            call,
+            new AcquireLockCommand(claim.Name.ToArray(), Owner: "", ttlMs, Waits: true)
+            {
+                Lease = claim.Lease,
+                MustExist = true,
+            }
+        );
 
     /// <summary>Deletes a claim's key, unless a later request shares it.</summary>
     /// <param name="revokes">True to revoke the claim's lease too.</param>
     /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCallContext call, LockTicket ticket, bool revokes)
     {
-        // The key must go even if the caller has lost its permission. The lease may have other keys, so its revocation needs the caller's permission.
+        // The key must go even if the caller has lost its permission. The lease may have other keys, so its revocation
+        // needs the caller's permission.
         LeaveLockCommand leave = new(ticket.Claim.Key, ticket.Claim.Token, ticket.Request);
         ChangeOutcome left = await store.WriteAsync(call with { Caller = Caller.Cluster }, leave);
         if (left.Problem is not null)
@@ -328,7 +412,10 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         }
     }
 
-    /// <summary>Checks that a caller may hold a lock, according to this node's newest auth rules. They may have changed during the wait.</summary>
+    /// <summary>
+    /// Checks that a caller may hold a lock, according to this node's newest auth rules. They may have changed during
+    /// the wait.
+    /// </summary>
     private Problem? Authorize(in ServiceCallContext call, ReadOnlySpan<byte> name)
     {
         if (permissions.PermissionsOf(call.Caller).MayWrite(LockClaim.RangeOf(name)))

@@ -1,8 +1,13 @@
 namespace RaftStore.Services.Locks;
 
-/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock, or deletes the claim. All requests share one wait on the
-/// replica, so a write wakes one task, however many requests wait. Thread-safe.</summary>
-/// <param name="maxStalenessMs">All requests are woken while the node's state may be older than this many milliseconds, as they could miss their turn.</param>
+/// <summary>
+/// Wakes a request as soon as this node has applied the entry that gives its claim the lock, or deletes the claim. All
+/// requests share one wait on the replica, so a write wakes one task, however many requests wait. Thread-safe.
+/// </summary>
+/// <param name="maxStalenessMs">
+/// All requests are woken while the node's state may be older than this many milliseconds, as they could miss their
+/// turn.
+/// </param>
 internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
 {
     private readonly Lock _gate = new();
@@ -12,7 +17,10 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
     private bool _isFollowing;
 
     /// <summary>Waits until a claim holds its lock or is gone, or until this node has fallen behind.</summary>
-    /// <param name="waitMs">The longest wait, in milliseconds on the node's clock. A timer has a limit, so a wait of more than 24 days ends early.</param>
+    /// <param name="waitMs">
+    /// The longest wait, in milliseconds on the node's clock. A timer has a limit, so a wait of more than 24 days ends
+    /// early.
+    /// </param>
     /// <returns>False if the wait has timed out or was cancelled.</returns>
     public async Task<bool> WaitAsync(LockTicket ticket, long waitMs, CancellationToken cancellationToken)
     {
@@ -32,8 +40,15 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
             }
         }
 
-        TimeSpan wait = TimeSpan.FromMilliseconds(Math.Clamp(Math.Ceiling(waitMs / host.Clock.Factor), 0, int.MaxValue));
-        using ITimer timeout = host.Supervisor.StartTimer(Job.Request, () => Waiter.GiveUp(waiter), wait, Timeout.InfiniteTimeSpan);
+        TimeSpan wait = TimeSpan.FromMilliseconds(
+            Math.Clamp(Math.Ceiling(waitMs / host.Clock.Factor), 0, int.MaxValue)
+        );
+        using ITimer timeout = host.Supervisor.StartTimer(
+            Job.Request,
+            () => Waiter.GiveUp(waiter),
+            wait,
+            Timeout.InfiniteTimeSpan
+        );
         using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Waiter.GiveUp, waiter);
         bool isWoken = await waiter.Task;
         lock (_gate)
@@ -49,7 +64,9 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
         // The caller holds the lock.
         await Task.Yield();
         TimeSpan interval = TimeSpan.FromMilliseconds(maxStalenessMs / 2);
-        using ITimer checking = host.Supervisor.StartTimer(Job.LockWaits, WakeAllIfStale, interval, interval, _ => WakeAll());
+        using ITimer checking = host.Supervisor.StartTimer(Job.LockWaits, WakeAllIfStale, interval, interval, _ =>
+            WakeAll()
+        );
         await host.StartedReplica.WaitUntilAsync(WakeDecided);
     }
 
@@ -58,7 +75,10 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
     {
         lock (_gate)
         {
-            if (host.StartedReplica.View is { } view && (view.Locks != _seen || view.Table<SharedClaimsView>() != _seenShared))
+            if (
+                host.StartedReplica.View is { } view
+                && (view.Locks != _seen || view.Table<SharedClaimsView>() != _seenShared)
+            )
             {
                 _seen = view.Locks;
                 _seenShared = view.Table<SharedClaimsView>();
@@ -78,7 +98,9 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
         }
     }
 
-    /// <summary>After a failure, each request checks its own claim. The first one that waits again starts a new job.</summary>
+    /// <summary>
+    /// After a failure, each request checks its own claim. The first one that waits again starts a new job.
+    /// </summary>
     private void StopFollowing()
     {
         lock (_gate)
@@ -96,7 +118,8 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
         }
     }
 
-    private sealed class Waiter(LockTicket ticket) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class Waiter(LockTicket ticket)
+        : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public static void GiveUp(object? waiter) => ((Waiter)waiter!).TrySetResult(false);
 
@@ -109,7 +132,9 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
             }
 
             LockClaim? current = view.Locks.Find(claim);
-            bool isDecided = current is null ? view.Revision >= claim.Token : current == view.Locks.Holder(claim.Name.Span);
+            bool isDecided = current is null
+                ? view.Revision >= claim.Token
+                : current == view.Locks.Holder(claim.Name.Span);
             return isDecided && TrySetResult(true);
         }
     }

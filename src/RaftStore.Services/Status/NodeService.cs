@@ -14,11 +14,15 @@ namespace RaftStore.Services.Status;
 /// <summary>Exposes this node's identity, status and lifecycle to the APIs. Thread-safe.</summary>
 internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
 {
-    /// <summary>How long a starting node waits to catch up with the leader, in milliseconds. After this timeout, clients get errors instead of
-    /// waiting.</summary>
+    /// <summary>
+    /// How long a starting node waits to catch up with the leader, in milliseconds. After this timeout, clients get
+    /// errors instead of waiting.
+    /// </summary>
     private const int CatchUpTimeoutMs = 30_000;
 
-    /// <summary>The pause before a refused read is repeated if the node's status does not explain the refusal, in milliseconds.</summary>
+    /// <summary>
+    /// The pause before a refused read is repeated if the node's status does not explain the refusal, in milliseconds.
+    /// </summary>
     private const int RetryMs = 10;
 
     private readonly TaskCompletionSource _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -41,13 +45,17 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <inheritdoc cref="ReplicaHost.IsNewReadReplica"/>
     public bool IsNewReadReplica => host.IsNewReadReplica;
 
-    /// <summary>True if this read replica is short of memory or disk space. The leader then sends it no entries, so it cannot even learn the outcome of a write
-    /// that it forwards.</summary>
+    /// <summary>
+    /// True if this read replica is short of memory or disk space. The leader then sends it no entries, so it cannot
+    /// even learn the outcome of a write that it forwards.
+    /// </summary>
     public bool IsSuspended => IsReadReplica && StatusOrNull is { HasMemory: false } or { HasLogSpace: false };
 
     /// <summary>Why this read replica serves no data; null if it does, or if this node is not a read replica.</summary>
     public Problem? ReadReplicaProblem =>
-        IsSuspended ? OutcomeMapper.SuspendedReadReplica(Status.HasMemory) : IsNewReadReplica ? OutcomeMapper.NewReadReplica() : null;
+        IsSuspended ? OutcomeMapper.SuspendedReadReplica(Status.HasMemory)
+        : IsNewReadReplica ? OutcomeMapper.NewReadReplica()
+        : null;
 
     /// <inheritdoc cref="ReplicaHost.Clock"/>
     public NodeClock Clock => host.Clock;
@@ -106,7 +114,10 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <summary>True once the node is a member of a cluster and has loaded its data.</summary>
     public bool IsStarted => host.Replica is not null;
 
-    /// <summary>True once the node has caught up, or has found that there is no leader. While this property is true, the node can serve stale reads.</summary>
+    /// <summary>
+    /// True once the node has caught up, or has found that there is no leader. While this property is true, the node
+    /// can serve stale reads.
+    /// </summary>
     public bool IsServing => _serving.Task.IsCompleted;
 
     /// <summary>The node's latest status. Needs <see cref="IsStarted"/>.</summary>
@@ -121,30 +132,48 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <summary>Counters for metrics. Needs <see cref="IsStarted"/>.</summary>
     public NodeCounters Counters => host.StartedReplica.Counters;
 
-    /// <summary>The latest applied state; null before the node starts and while a snapshot loads. Reading this view bypasses permission checks, so use it only
-    /// to get revisions, sizes and hashes.</summary>
+    /// <summary>
+    /// The latest applied state; null before the node starts and while a snapshot loads. Reading this view bypasses
+    /// permission checks, so use it only to get revisions, sizes and hashes.
+    /// </summary>
     public KvView? View => host.Replica?.View;
 
-    /// <summary>What only a real machine has: peers, certificates and a startup. The requests of simulated clients need none of it.</summary>
+    /// <summary>
+    /// What only a real machine has: peers, certificates and a startup. The requests of simulated clients need none of
+    /// it.
+    /// </summary>
     private NodeHost Machine => (NodeHost)host;
 
-    /// <summary>Waits until this node has applied everything that the cluster has committed. Needs <see cref="IsStarted"/>.</summary>
-    public ValueTask<RefusalReason> ConfirmReadAsync(int timeoutMs) => host.StartedReplica.ConfirmReadAsync(Clock.NowMs + timeoutMs);
+    /// <summary>
+    /// Waits until this node has applied everything that the cluster has committed. Needs <see cref="IsStarted"/>.
+    /// </summary>
+    public ValueTask<RefusalReason> ConfirmReadAsync(int timeoutMs) =>
+        host.StartedReplica.ConfirmReadAsync(Clock.NowMs + timeoutMs);
 
-    /// <summary>Asks the leader about every member, within the request timeout. Needs <see cref="IsStarted"/>.</summary>
-    public ValueTask<ClusterView> DescribeClusterAsync() => host.StartedReplica.DescribeClusterAsync(Clock.NowMs + settings.RequestTimeoutMs);
+    /// <summary>
+    /// Asks the leader about every member, within the request timeout. Needs <see cref="IsStarted"/>.
+    /// </summary>
+    public ValueTask<ClusterView> DescribeClusterAsync() =>
+        host.StartedReplica.DescribeClusterAsync(Clock.NowMs + settings.RequestTimeoutMs);
 
     /// <inheritdoc cref="NodeHost.VersionOf"/>
     public string? VersionOf(NodeId member) => Machine.VersionOf(member);
 
     /// <summary>Completes once <see cref="IsServing"/> is true.</summary>
-    public Task WaitUntilServingAsync(CancellationToken cancellationToken) => _serving.Task.WaitAsync(cancellationToken);
+    public Task WaitUntilServingAsync(CancellationToken cancellationToken) =>
+        _serving.Task.WaitAsync(cancellationToken);
 
-    /// <summary>Waits until the node has started and caught up, then sets <see cref="IsServing"/>. The server calls this method once.</summary>
+    /// <summary>
+    /// Waits until the node has started and caught up, then sets <see cref="IsServing"/>. The server calls this method
+    /// once.
+    /// </summary>
     public async Task CatchUpAsync(CancellationToken cancellationToken)
     {
         await Machine.WaitUntilStartedAsync(cancellationToken);
-        while (await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded || IsNewReadReplica)
+        while (
+            await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded
+            || IsNewReadReplica
+        )
         {
             await WaitToRetryAsync(() => Status.Loading is null && !IsNewReadReplica, cancellationToken);
         }
@@ -156,19 +185,31 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     public async Task WaitUntilReadyAsync(CancellationToken cancellationToken)
     {
         await Machine.WaitUntilStartedAsync(cancellationToken);
-        while (await ConfirmReadAsync(settings.RequestTimeoutMs).AsTask().WaitAsync(cancellationToken) != RefusalReason.None)
+        while (
+            await ConfirmReadAsync(settings.RequestTimeoutMs).AsTask().WaitAsync(cancellationToken)
+            != RefusalReason.None
+        )
         {
-            await WaitToRetryAsync(() => Status is { Leader.IsNone: false, Loading: null, Divergence: null }, cancellationToken);
+            await WaitToRetryAsync(
+                () => Status is { Leader.IsNone: false, Loading: null, Divergence: null },
+                cancellationToken
+            );
         }
     }
 
-    /// <summary>Waits until the node has started and a condition holds; see <see cref="Replica.WaitUntilAsync"/>. The wait also ends after the request timeout,
-    /// or when the server begins to stop.</summary>
+    /// <summary>
+    /// Waits until the node has started and a condition holds; see <see cref="Replica.WaitUntilAsync"/>. The wait also
+    /// ends after the request timeout, or when the server begins to stop.
+    /// </summary>
     /// <exception cref="OperationCanceledException">The caller has cancelled.</exception>
     public async Task WaitUntilAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
         using CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(settings.RequestTimeoutMs), host.Time);
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping, timeout.Token);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(
+            cancellationToken,
+            Stopping,
+            timeout.Token
+        );
         Task started = Machine.WaitUntilStartedAsync(end.Token);
         await started.SuppressThrowing();
         if (host.Replica is { } replica)
@@ -182,7 +223,10 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <inheritdoc cref="ReplicaHost.WhenLeaderIsLostAsync"/>
     public Task WhenLeaderIsLostAsync(int durationMs) => host.WhenLeaderIsLostAsync(durationMs);
 
-    /// <summary>Waits until a refused read may succeed. The status does not show a full input queue, so that case gets a short pause.</summary>
+    /// <summary>
+    /// Waits until a refused read may succeed. The status does not show a full input queue, so that case gets a short
+    /// pause.
+    /// </summary>
     private async Task WaitToRetryAsync(Func<bool> maySucceed, CancellationToken cancellationToken)
     {
         if (maySucceed() || !await host.StartedReplica.WaitUntilAsync(maySucceed, cancellationToken: cancellationToken))

@@ -1,23 +1,39 @@
 namespace RaftStore.Services.Watches;
 
-/// <summary>Decides when the watches of etcd's API send a progress notification that the client has not requested. One timer serves the whole node, and it
-/// visits only the watches that are due. Thread-safe.</summary>
+/// <summary>
+/// Decides when the watches of etcd's API send a progress notification that the client has not requested. One timer
+/// serves the whole node, and it visits only the watches that are due. Thread-safe.
+/// </summary>
 /// <remarks>A watch without new events is notified (ADR 43):
 /// <list type="bullet">
 /// <item>once after it was created, and then once in each interval;</item>
-/// <item>if its client's revision is in the older half of the history, so that the client can resume after the next compaction;</item>
-/// <item>if its client is <see cref="MaxChangesBehind"/> changes behind, because a watch that resumes has to scan them all;</item>
-/// <item>if the store's revision has moved. At most <see cref="MaxEarly"/> watches get this in one tick: those that have waited longest.</item>
+/// <item>if its client's revision is in the older half of the history, so that the client can resume after the next
+/// compaction;</item>
+/// <item>if its client is <see cref="MaxChangesBehind"/> changes behind, because a watch that resumes has to scan them
+/// all;</item>
+/// <item>if the store's revision has moved. At most <see cref="MaxEarly"/> watches get this in one tick: those that
+/// have waited longest.</item>
 /// </list></remarks>
 /// <param name="intervalMs">The interval, in milliseconds.</param>
-/// <param name="revisions">Returns the revision that idle watches have reached, the revision in the middle of the history, and a running count of
-/// the store's changes.</param>
-internal sealed class ProgressNotifier(Supervisor supervisor, int intervalMs, Func<(long Latest, long Middle, long Changes)> revisions)
+/// <param name="revisions">
+/// Returns the revision that idle watches have reached, the revision in the middle of the history, and a running count
+/// of the store's changes.
+/// </param>
+internal sealed class ProgressNotifier(
+    Supervisor supervisor,
+    int intervalMs,
+    Func<(long Latest, long Middle, long Changes)> revisions
+)
 {
-    /// <summary>About as many watches as one Kubernetes API server has. Notifying them in every tick takes less than 1% of a core.</summary>
+    /// <summary>
+    /// About as many watches as one Kubernetes API server has. Notifying them in every tick takes less than 1% of a
+    /// core.
+    /// </summary>
     public const int MaxEarly = 128;
 
-    /// <summary>Scanning this many changes takes about 0.5 ms, which is little beside the handshake of a client that reconnects.</summary>
+    /// <summary>
+    /// Scanning this many changes takes about 0.5 ms, which is little beside the handshake of a client that reconnects.
+    /// </summary>
     public const int MaxChangesBehind = 2000;
 
     private const int MaxTickMs = 2000;
@@ -78,7 +94,8 @@ internal sealed class ProgressNotifier(Supervisor supervisor, int intervalMs, Fu
                 bool hasWaited = _tick - watch.Queued.Tick >= _ticksPerInterval;
 
                 // The count of changes starts anew when the node loads a snapshot.
-                bool isFarBehind = watch.Queued.Revision <= middle || Math.Abs(changes - watch.Queued.Changes) >= MaxChangesBehind;
+                bool isFarBehind =
+                    watch.Queued.Revision <= middle || Math.Abs(changes - watch.Queued.Changes) >= MaxChangesBehind;
                 if (!hasWaited && (watch.Queued.Revision >= latest || (!isFarBehind && _earlyLeft <= 0)))
                 {
                     return;
@@ -118,12 +135,20 @@ internal sealed class ProgressSubscription
         Node = new(this);
     }
 
-    /// <summary>True if the watch should send a notification as soon as it has no events to send. The watch resets this.</summary>
-    public bool IsDue { get => _isDue; set => _isDue = value; }
+    /// <summary>
+    /// True if the watch should send a notification as soon as it has no events to send. The watch resets this.
+    /// </summary>
+    public bool IsDue
+    {
+        get => _isDue;
+        set => _isDue = value;
+    }
 
     internal LinkedListNode<ProgressSubscription> Node { get; }
 
-    /// <summary>The tick, the store's revision and its count of changes when the watch last moved to the end of the queue.</summary>
+    /// <summary>
+    /// The tick, the store's revision and its count of changes when the watch last moved to the end of the queue.
+    /// </summary>
     internal (long Tick, long Revision, long Changes) Queued { get; set; }
 
     internal long EventRevision => Volatile.Read(ref _eventRevision);

@@ -2,7 +2,10 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>Counts the memory of all messages that wait in a <see cref="WatchGroup"/>. A change that several groups share counts once. Thread-safe.</summary>
+/// <summary>
+/// Counts the memory of all messages that wait in a <see cref="WatchGroup"/>. A change that several groups share counts
+/// once. Thread-safe.
+/// </summary>
 internal sealed class WatchBacklog
 {
     /// <summary>The estimated size of a message without its changes: the object, its list and its lock.</summary>
@@ -17,16 +20,21 @@ internal sealed class WatchBacklog
     public void Add(WatchMessage message) => Interlocked.Add(ref _bytes, Measure(message, references: 1, boundary: 1));
 
     /// <summary>Stops counting a message.</summary>
-    public void Remove(WatchMessage message) => Interlocked.Add(ref _bytes, -Measure(message, references: -1, boundary: 0));
+    public void Remove(WatchMessage message) =>
+        Interlocked.Add(ref _bytes, -Measure(message, references: -1, boundary: 0));
 
-    /// <param name="boundary">The count that a change has after its first reference was added, or after its last one was removed.</param>
+    /// <param name="boundary">
+    /// The count that a change has after its first reference was added, or after its last one was removed.
+    /// </param>
     private static long Measure(WatchMessage message, int references, int boundary)
     {
         long bytes = MessageBytes;
         for (int i = 0; i < message.Changes.Count; i++)
         {
             WatchedChange change = message.Changes[i];
-            bytes += sizeof(long) + (change.AddReferences(references) == boundary ? WatchedChange.MemoryOf(1, change.Bytes) : 0);
+            bytes +=
+                sizeof(long)
+                + (change.AddReferences(references) == boundary ? WatchedChange.MemoryOf(1, change.Bytes) : 0);
         }
 
         return bytes;

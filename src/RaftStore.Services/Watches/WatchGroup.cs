@@ -3,8 +3,10 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>All watches that share one query. The group keeps a message until every watch has read it. Each change is looked up and encoded only once per
-/// group. A watch that falls too far behind reads from history instead. Thread-safe.</summary>
+/// <summary>
+/// All watches that share one query. The group keeps a message until every watch has read it. Each change is looked up
+/// and encoded only once per group. A watch that falls too far behind reads from history instead. Thread-safe.
+/// </summary>
 /// <param name="client">The account or address that opened the first watch.</param>
 /// <param name="after">The revision after which the group starts to collect messages.</param>
 /// <param name="backlog">Counts the messages that the group keeps.</param>
@@ -13,7 +15,10 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
 
-    /// <summary>The watches that have read every message. All fields are guarded by locking this list, which saves allocating a lock object.</summary>
+    /// <summary>
+    /// The watches that have read every message. All fields are guarded by locking this list, which saves allocating a
+    /// lock object.
+    /// </summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
     private List<WatchMessage>? _unread;
@@ -64,7 +69,9 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
         }
     }
 
-    /// <summary>Discards the oldest messages. A watch that missed a discarded message reads from history instead.</summary>
+    /// <summary>
+    /// Discards the oldest messages. A watch that missed a discarded message reads from history instead.
+    /// </summary>
     /// <param name="keptBytes">The memory for the messages that stay.</param>
     /// <param name="before">Messages from this revision on stay in any case.</param>
     public void Trim(long keptBytes, long before)
@@ -93,7 +100,9 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
 
     /// <summary>Discards all messages, because the sequence of messages may have a gap.</summary>
     /// <param name="revision">The group has every message after this revision.</param>
-    /// <param name="quietUpTo">A watch that has read all the group's messages can skip ahead to this revision without missing a change.</param>
+    /// <param name="quietUpTo">
+    /// A watch that has read all the group's messages can skip ahead to this revision without missing a change.
+    /// </param>
     public void Restart(long revision, long quietUpTo = 0)
     {
         lock (_caughtUp)
@@ -104,15 +113,28 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
         }
     }
 
-    /// <summary>Tells the watches that the group gets no more messages. They read the rest from history, and then end.</summary>
+    /// <summary>
+    /// Tells the watches that the group gets no more messages. They read the rest from history, and then end.
+    /// </summary>
     public void Abandon() => Restart(long.MaxValue);
 
     /// <summary>Finds the messages after a watch's revision.</summary>
     /// <param name="permitBytes">The size of the watch's memory permit; null if it has none.</param>
-    /// <param name="hasAll">True if the watch has now read all messages. A watch that has read all messages is woken when the next one is published.</param>
-    /// <param name="neededBytes">If not 0, nothing was read, because the watch first needs a permit of this size.</param>
+    /// <param name="hasAll">
+    /// True if the watch has now read all messages. A watch that has read all messages is woken when the next one is
+    /// published.
+    /// </param>
+    /// <param name="neededBytes">
+    /// If not 0, nothing was read, because the watch first needs a permit of this size.
+    /// </param>
     /// <returns>False if some of the messages were already discarded.</returns>
-    public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, long? permitBytes, out bool hasAll, out long neededBytes)
+    public bool TryRead(
+        LinkedListNode<WatchStream> member,
+        List<WatchMessage> into,
+        long? permitBytes,
+        out bool hasAll,
+        out long neededBytes
+    )
     {
         lock (_caughtUp)
         {
@@ -150,7 +172,9 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
         }
     }
 
-    /// <summary>True if the group is known to have no messages in the revision range (<c>after</c>, <c>upTo</c>].</summary>
+    /// <summary>
+    /// True if the group is known to have no messages in the revision range (<c>after</c>, <c>upTo</c>].
+    /// </summary>
     public bool HasNone(long after, long upTo)
     {
         lock (_caughtUp)

@@ -17,43 +17,60 @@ internal enum WatchStallReason
     Behind,
 }
 
-/// <summary>Dispatches each new change in the store to the groups that watch the changed key. The hub runs only while at least one watch is open.
-/// Thread-safe.</summary>
-/// <param name="maxStalenessMs">Watches count as stalled if the node's state may be older than this many milliseconds.</param>
+/// <summary>
+/// Dispatches each new change in the store to the groups that watch the changed key. The hub runs only while at least
+/// one watch is open. Thread-safe.
+/// </summary>
+/// <param name="maxStalenessMs">
+/// Watches count as stalled if the node's state may be older than this many milliseconds.
+/// </param>
 internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 {
-    /// <summary>How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
+    /// <summary>
+    /// How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.
+    /// </summary>
     private const int CheckMs = 500;
 
-    /// <summary>A node that is applying entries may be this many times as stale. A long entry delays every node alike, so its clients gain nothing by
-    /// moving.</summary>
+    /// <summary>
+    /// A node that is applying entries may be this many times as stale. A long entry delays every node alike, so its
+    /// clients gain nothing by moving.
+    /// </summary>
     private const int ApplyingFactor = 4;
 
     /// <summary>The wait before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
-    /// <summary>To batch changes, the hub pauses after notifying watches. The pause is one millisecond for every <c>WatchesPerMs</c> watches that were
-    /// notified. Notifying a watch takes about 20 µs, however many changes it receives. The pause of 200 µs per watch keeps the cost of notifications to
-    /// about 10% of one core at most.</summary>
+    /// <summary>
+    /// To batch changes, the hub pauses after notifying watches. The pause is one millisecond for every
+    /// <c>WatchesPerMs</c> watches that were notified. Notifying a watch takes about 20 µs, however many changes it
+    /// receives. The pause of 200 µs per watch keeps the cost of notifications to about 10% of one core at most.
+    /// </summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
     private const int MaxGatherMs = 250;
 
-    /// <summary>With up to this many watches, a single new revision is dispatched directly on the event loop's thread. Dispatching on the event loop's thread
-    /// saves two thread switches.</summary>
+    /// <summary>
+    /// With up to this many watches, a single new revision is dispatched directly on the event loop's thread.
+    /// Dispatching on the event loop's thread saves two thread switches.
+    /// </summary>
     private const int MaxInlineWatches = 64;
 
     /// <summary>A revision with more changes than this is not dispatched on the event loop.</summary>
     private const int MaxInlineChanges = 8;
 
-    /// <summary>How many pairs of a change and a group one dispatch may match before it defers overlapping groups. That takes about 0.1 s.</summary>
+    /// <summary>
+    /// How many pairs of a change and a group one dispatch may match before it defers overlapping groups. That takes
+    /// about 0.1 s.
+    /// </summary>
     private const int MaxMatches = 250_000;
 
     /// <summary>How many groups of one client may match a key without counting as overlapping.</summary>
     private const int MaxOverlap = 8;
 
-    /// <summary>Guards the index and the lists below. This lock is also held while a watch is added or removed.</summary>
+    /// <summary>
+    /// Guards the index and the lists below. This lock is also held while a watch is added or removed.
+    /// </summary>
     private readonly Lock _gate = new();
     private readonly List<WatchGroup> _found = [];
 
@@ -70,12 +87,16 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private readonly WatchBacklog _backlog = new();
     private WatchIndex _index = new();
 
-    /// <summary>The limit on the total size of unread messages. Without a backlog, a burst of large values would force a watch to read from history, which may
-    /// already be compacted.</summary>
+    /// <summary>
+    /// The limit on the total size of unread messages. Without a backlog, a burst of large values would force a watch
+    /// to read from history, which may already be compacted.
+    /// </summary>
     private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
 
-    /// <summary>The size of the largest revision since the backlog was last within its limit. The backlog may exceed its limit by this much, so that a watch
-    /// that is up to date has time to take a revision that is larger than the limit.</summary>
+    /// <summary>
+    /// The size of the largest revision since the backlog was last within its limit. The backlog may exceed its limit
+    /// by this much, so that a watch that is up to date has time to take a revision that is larger than the limit.
+    /// </summary>
     private long _largestBytes;
     private long _openRevision;
     private long _openBytes;
@@ -84,7 +105,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private long _lastRevision;
     private long _matches;
 
-    /// <summary>Pins the changes after <see cref="Seen"/>, so that compaction cannot drop them before the hub has delivered them.</summary>
+    /// <summary>
+    /// Pins the changes after <see cref="Seen"/>, so that compaction cannot drop them before the hub has delivered
+    /// them.
+    /// </summary>
     private KvReader? _unseen;
     private long _seen;
     private long _revisionLead;
@@ -97,8 +121,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private volatile WatchStallReason _stall;
     private volatile int _stalls;
 
-    /// <summary>Why the watches are stalled. A stall is reported only after two consecutive checks find it, because a node needs time to catch up with a new
-    /// leader.</summary>
+    /// <summary>
+    /// Why the watches are stalled. A stall is reported only after two consecutive checks find it, because a node needs
+    /// time to catch up with a new leader.
+    /// </summary>
     public WatchStallReason Stall => _stall;
 
     /// <summary>The number of periodic checks in which the hub found that the watches were stalled.</summary>
@@ -110,11 +136,16 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>About how many bytes of messages wait for slow watches.</summary>
     public long BacklogBytes => _backlog.Bytes;
 
-    /// <summary>The store's revision minus its applied log index. An ordinary log entry adds at most one revision, so only a revision bump can make the
-    /// revision grow faster than the log index.</summary>
+    /// <summary>
+    /// The store's revision minus its applied log index. An ordinary log entry adds at most one revision, so only a
+    /// revision bump can make the revision grow faster than the log index.
+    /// </summary>
     public static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
-    /// <summary>Wakes a listener once, the next time that <see cref="Seen"/> may have advanced. Only call this while a watch is open.</summary>
+    /// <summary>
+    /// Wakes a listener once, the next time that <see cref="Seen"/> may have advanced. Only call this while a watch is
+    /// open.
+    /// </summary>
     public void WakeAfterDispatch(IWatchListener listener)
     {
         lock (_gate)
@@ -189,7 +220,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Ends all watches after a failure, because they could miss changes. Nothing of the failed dispatch is kept for the next watch.</summary>
+    /// <summary>
+    /// Ends all watches after a failure, because they could miss changes. Nothing of the failed dispatch is kept for
+    /// the next watch.
+    /// </summary>
     private void AbandonWatches()
     {
         lock (_gate)
@@ -217,13 +251,20 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <returns>False if there are no more watches, or the node is stopping.</returns>
     private async Task<bool> FollowOnceAsync(Replica replica)
     {
-        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ContinuationThread.EventLoop);
+        RefusalReason reason = await replica.WaitForRevisionAsync(
+            Seen + 1,
+            host.Clock.NowMs + CheckMs,
+            ContinuationThread.EventLoop
+        );
         if (reason is not (RefusalReason.None or RefusalReason.TimedOut))
         {
             await host.DelayAsync(RetryMs);
         }
-        else if (replica.View?.Revision > Seen + 1 || replica.View?.ChangeCount - _unseen?.View.ChangeCount > MaxInlineChanges
-            || Volatile.Read(ref _watches) > MaxInlineWatches)
+        else if (
+            replica.View?.Revision > Seen + 1
+            || replica.View?.ChangeCount - _unseen?.View.ChangeCount > MaxInlineChanges
+            || Volatile.Read(ref _watches) > MaxInlineWatches
+        )
         {
             await Task.Yield();
         }
@@ -290,8 +331,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         _revisionLead = RevisionLead(reader.View);
         if (_seen + 1 < reader.FirstChange)
         {
-            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups before advancing _seen. If _seen advanced first, a
-            // watch could wrongly conclude that the skipped revisions had no changes.
+            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups before
+            // advancing _seen. If _seen advanced first, a watch could wrongly conclude that the skipped revisions had
+            // no changes.
             _index.ForEach(group => group.Restart(reader.FirstChange - 1));
             Volatile.Write(ref _seen, reader.FirstChange - 1);
         }
@@ -308,8 +350,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Copies a change if its key is watched. This runs under the store's read lock, which stops the event loop, so its cost must not grow with the
-    /// number of watches.</summary>
+    /// <summary>
+    /// Copies a change if its key is watched. This runs under the store's read lock, which stops the event loop, so its
+    /// cost must not grow with the number of watches.
+    /// </summary>
     private bool Copy(in KvChangeSpan change)
     {
         if (_index.Covers(change.Item.Key))
@@ -326,8 +370,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         _copied.Clear();
     }
 
-    /// <summary>Adds a change to the messages of the matching groups. All groups share at most two copies of the change: one with the key's previous value, and
-    /// one without.</summary>
+    /// <summary>
+    /// Adds a change to the messages of the matching groups. All groups share at most two copies of the change: one
+    /// with the key's previous value, and one without.
+    /// </summary>
     private void Add(WatchedChange change)
     {
         if (change.Item.ModRevision != _openRevision)
@@ -360,7 +406,11 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
             if (message is not null)
             {
-                message.Add(group.Query.WantsPrevious ? withPrevious ??= Count(change) : alone ??= Count(new WatchedChange(change.Item, null)));
+                message.Add(
+                    group.Query.WantsPrevious
+                        ? withPrevious ??= Count(change)
+                        : alone ??= Count(new WatchedChange(change.Item, null))
+                );
                 _openBytes += sizeof(long);
             }
         }
@@ -371,11 +421,19 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Overlapping watches multiply the work for each change, and all other watches would wait for it. So a client's overlapping groups read the
-    /// rest of this dispatch from history, where they take turns with other clients.</summary>
+    /// <summary>
+    /// Overlapping watches multiply the work for each change, and all other watches would wait for it. So a client's
+    /// overlapping groups read the rest of this dispatch from history, where they take turns with other clients.
+    /// </summary>
     private void DeferOverlappingGroups()
     {
-        HashSet<object> greedy = [.. _found.CountBy(group => group.Client).Where(client => client.Value > MaxOverlap).Select(client => client.Key)];
+        HashSet<object> greedy =
+        [
+            .. _found
+                .CountBy(group => group.Client)
+                .Where(client => client.Value > MaxOverlap)
+                .Select(client => client.Key),
+        ];
         foreach (WatchGroup group in _found.Where(group => greedy.Contains(group.Client)))
         {
             _index.Remove(group);
@@ -388,8 +446,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         _found.RemoveAll(group => greedy.Contains(group.Client));
     }
 
-    /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. A watch whose message was dropped reads the
-    /// changes from the store's history instead.</summary>
+    /// <summary>
+    /// Drops the current revision's largest messages until the rest fit into half the memory limit. A watch whose
+    /// message was dropped reads the changes from the store's history instead.
+    /// </summary>
     private void DropLargestMessages()
     {
         _openBytes = 0;
@@ -431,11 +491,17 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Halves what a group may keep, repeatedly, until a quarter of the backlog's limit is free. So the groups that keep most lose their messages
-    /// first, and a watch of quiet keys keeps its own. The newest revision always stays.</summary>
+    /// <summary>
+    /// Halves what a group may keep, repeatedly, until a quarter of the backlog's limit is free. So the groups that
+    /// keep most lose their messages first, and a watch of quiet keys keeps its own. The newest revision always stays.
+    /// </summary>
     private void TrimBacklog()
     {
-        for (long keptBytes = _maxBacklogBytes / 2; keptBytes > 0 && _backlog.Bytes - _largestBytes > _maxBacklogBytes / 4 * 3; keptBytes /= 2)
+        for (
+            long keptBytes = _maxBacklogBytes / 2;
+            keptBytes > 0 && _backlog.Bytes - _largestBytes > _maxBacklogBytes / 4 * 3;
+            keptBytes /= 2
+        )
         {
             _index.ForEach(group => group.Trim(keptBytes, before: _openRevision));
         }

@@ -3,8 +3,10 @@ using RaftStore.Node.Watches;
 namespace RaftStore.Services.Watches;
 
 /// <summary>Finds the groups that watch a changed key, in O(log n) per group found. Not thread-safe.</summary>
-/// <remarks>This is an interval tree: groups are ordered by range start, and each node stores the highest range end in its subtree. Random priorities keep the
-/// tree balanced (a treap), whichever ranges clients watch.</remarks>
+/// <remarks>
+/// This is an interval tree: groups are ordered by range start, and each node stores the highest range end in its
+/// subtree. Random priorities keep the tree balanced (a treap), whichever ranges clients watch.
+/// </remarks>
 internal sealed class WatchIndex
 {
     private IntervalNode? _root;
@@ -36,10 +38,13 @@ internal sealed class WatchIndex
     /// <summary>Finds the groups whose key range includes the key.</summary>
     public void Find(ReadOnlySpan<byte> key, List<WatchGroup> into) => Find(_root, key, into);
 
-    /// <summary>True if the range of any group includes the key. O(log n), however many groups there are for that key.</summary>
+    /// <summary>
+    /// True if the range of any group includes the key. O(log n), however many groups there are for that key.
+    /// </summary>
     public bool Covers(ReadOnlySpan<byte> key)
     {
-        // If a range on the left ends after the key but does not include it, then it starts after the key, and so do all ranges on the right.
+        // If a range on the left ends after the key but does not include it, then it starts after the key, and so do
+        // all ranges on the right.
         IntervalNode? node = _root;
         while (node is not null && !node.Query.Keys.Contains(key))
         {
@@ -78,7 +83,9 @@ internal sealed class WatchIndex
         }
     }
 
-    /// <summary>Descends to the depth that the new node's priority gives it. Only the small subtree there is split.</summary>
+    /// <summary>
+    /// Descends to the depth that the new node's priority gives it. Only the small subtree there is split.
+    /// </summary>
     private static IntervalNode Insert(IntervalNode? node, IntervalNode added)
     {
         if (node is null || added.Priority > node.Priority)
@@ -88,11 +95,14 @@ internal sealed class WatchIndex
         }
 
         return WatchQuery.Compare(added.Query, node.Query) < 0
-            ? node.Extend(Insert(node.Left, added), node.Right, added) : node.Extend(node.Left, Insert(node.Right, added), added);
+            ? node.Extend(Insert(node.Left, added), node.Right, added)
+            : node.Extend(node.Left, Insert(node.Right, added), added);
     }
 
-    /// <summary>Splits a tree into the groups that sort before a query and those that sort after it. The group that has exactly the given query is left out of
-    /// both trees.</summary>
+    /// <summary>
+    /// Splits a tree into the groups that sort before a query and those that sort after it. The group that has exactly
+    /// the given query is left out of both trees.
+    /// </summary>
     private static (IntervalNode? Before, IntervalNode? After) Split(IntervalNode? node, WatchQuery query)
     {
         int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);
@@ -136,7 +146,8 @@ internal sealed class WatchIndex
         public IntervalNode? Right { get; private set; }
 
         /// <summary>False if every key range in this subtree ends before the key.</summary>
-        public bool Reaches(ReadOnlySpan<byte> key) => _furthest.Keys.End is not { } end || key.SequenceCompareTo(end.Span) < 0;
+        public bool Reaches(ReadOnlySpan<byte> key) =>
+            _furthest.Keys.End is not { } end || key.SequenceCompareTo(end.Span) < 0;
 
         /// <summary>Replaces this node's children, and returns this node.</summary>
         public IntervalNode Adopt(IntervalNode? left, IntervalNode? right)

@@ -15,9 +15,14 @@ internal sealed class WatchReader
         stream.Listener = _signal;
     }
 
-    /// <summary>Waits for changes. The messages count against the memory budget until the next call, so the caller must have dropped them by then.</summary>
-    /// <param name="into">A list that is cleared, and receives the messages. It stays empty if the wait times out, or if the watch has ended
-    /// (<see cref="WatchStream.ResumeAt"/>, <see cref="WatchStream.IsStalled"/>).</param>
+    /// <summary>
+    /// Waits for changes. The messages count against the memory budget until the next call, so the caller must have
+    /// dropped them by then.
+    /// </summary>
+    /// <param name="into">
+    /// A list that is cleared, and receives the messages. It stays empty if the wait times out, or if the watch has
+    /// ended (<see cref="WatchStream.ResumeAt"/>, <see cref="WatchStream.IsStalled"/>).
+    /// </param>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
     public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -37,7 +42,12 @@ internal sealed class WatchReader
                 return;
             }
 
-            using ITimer timer = host.Supervisor.StartTimer(Job.Request, _signal.Wake, Left(), Timeout.InfiniteTimeSpan);
+            using ITimer timer = host.Supervisor.StartTimer(
+                Job.Request,
+                _signal.Wake,
+                Left(),
+                Timeout.InfiniteTimeSpan
+            );
             await _signal.WaitAsync(cancellationToken);
         }
 

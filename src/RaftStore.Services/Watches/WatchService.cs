@@ -11,7 +11,14 @@ namespace RaftStore.Services.Watches;
 
 /// <summary>Opens watches for every API. Thread-safe.</summary>
 internal sealed partial class WatchService(
-    ReplicaHost host, KvService store, Authorizer permissions, ClientLimits limits, FairQueuing fairness, ServerSettings settings, ILoggerFactory loggers)
+    ReplicaHost host,
+    KvService store,
+    Authorizer permissions,
+    ClientLimits limits,
+    FairQueuing fairness,
+    ServerSettings settings,
+    ILoggerFactory loggers
+)
 {
     /// <summary>The memory of an idle watch, without its keys.</summary>
     private const int WatchBytes = 2 << 10;
@@ -24,8 +31,12 @@ internal sealed partial class WatchService(
     public long BacklogBytes => _hub.BacklogBytes;
 
     /// <summary>Schedules the progress notifications of etcd's API.</summary>
-    public ProgressNotifier Progress => LazyInitializer.EnsureInitialized(ref field, () => new ProgressNotifier(
-        host.Supervisor, settings.EtcdProgressMs, () => host.Replica?.View is { } view ? (_hub.Seen, view.MiddleRevision, view.ChangeCount) : default));
+    public ProgressNotifier Progress =>
+        LazyInitializer.EnsureInitialized(ref field, () =>
+            new ProgressNotifier(host.Supervisor, settings.EtcdProgressMs, () =>
+                host.Replica?.View is { } view ? (_hub.Seen, view.MiddleRevision, view.ChangeCount) : default
+            )
+        );
 
     /// <summary>Creates the owner for the watches of one request.</summary>
     public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, caller);
@@ -34,16 +45,31 @@ internal sealed partial class WatchService(
     public ValueTask<bool> TryCatchUpAsync() => permissions.TryCatchUpAsync();
 
     /// <summary>Begins a watch.</summary>
-    /// <param name="after">The watch reports the changes after this revision. If null, the watch starts at the cluster's current revision.</param>
-    /// <param name="owner">The owner of the call's watches; null if this is the only one. An owner calls <see cref="TryCatchUpAsync"/> itself.</param>
-    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCallContext call, WatchQuery query, long? after, WatchOwner? owner = null)
+    /// <param name="after">
+    /// The watch reports the changes after this revision. If null, the watch starts at the cluster's current revision.
+    /// </param>
+    /// <param name="owner">
+    /// The owner of the call's watches; null if this is the only one. An owner calls <see cref="TryCatchUpAsync"/>
+    /// itself.
+    /// </param>
+    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(
+        ServiceCallContext call,
+        WatchQuery query,
+        long? after,
+        WatchOwner? owner = null
+    )
     {
         (WatchStream? stream, Problem? problem) = await OpenAsync(call, query, after, owner);
         call.Audit?.Write(AuditEntry.OutcomeOf(problem));
         return (stream, problem);
     }
 
-    private async ValueTask<(WatchStream? Stream, Problem? Problem)> OpenAsync(ServiceCallContext call, WatchQuery query, long? after, WatchOwner? owner)
+    private async ValueTask<(WatchStream? Stream, Problem? Problem)> OpenAsync(
+        ServiceCallContext call,
+        WatchQuery query,
+        long? after,
+        WatchOwner? owner
+    )
     {
         call.Audit?.Note(query.Keys, KeyAccess.Read);
         if (call.Audit?.Refusal is { } unlogged)
@@ -72,21 +98,38 @@ internal sealed partial class WatchService(
         long first = view.WatchableRevision;
         if (after < first - 1)
         {
-            return (null, new Problem(ProblemType.Compacted,
-                $"The changes before revision {first} have been compacted. Read the present values, then watch from revision {first} or later.")
-            {
-                StoreRevision = view.Revision,
-            });
+            return (
+                null,
+                new Problem(
+                    ProblemType.Compacted,
+                    $"The changes before revision {first} have been compacted. Read the present values, then watch from revision {first} or later."
+                )
+                {
+                    StoreRevision = view.Revision,
+                }
+            );
         }
 
         ClientId client = ClientId.Of(call.Caller);
         if (limits.TakeWatch(client) is not { } permit)
         {
-            return (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
+            return (
+                null,
+                new Problem(
+                    ProblemType.RateLimited,
+                    "This client has as many watches as --client-watch-limit allows. End one first."
+                )
+            );
         }
 
         owner ??= NewOwner(call.Caller);
-        if (host.Budget.Streams.TryAcquire(owner.Client, WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length) is not { } memory)
+        if (
+            host.Budget.Streams.TryAcquire(
+                owner.Client,
+                WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length
+            )
+            is not { } memory
+        )
         {
             permit.Dispose();
             return (null, Refuse(call.Caller));
@@ -107,11 +150,16 @@ internal sealed partial class WatchService(
             LogRefused(_log, client, heldKiB, memory.UsedBytes >> 10, memory.CapacityBytes >> 10);
         }
 
-        return new Problem(ProblemType.Overloaded,
-            $"This client has used its share of the node's memory for open watches and streams: {heldKiB} KiB (--max-memory). End some, or use another node.");
+        return new Problem(
+            ProblemType.Overloaded,
+            $"This client has used its share of the node's memory for open watches and streams: {heldKiB} KiB (--max-memory). End some, or use another node."
+        );
     }
 
-    [LoggerMessage(1111, LogLevel.Warning,
-        "This node refuses new watches and streams of {Client}, which holds {HeldKiB} KiB. All clients hold {UsedKiB} of {LimitKiB} KiB. Raise --max-memory")]
+    [LoggerMessage(
+        1111,
+        LogLevel.Warning,
+        "This node refuses new watches and streams of {Client}, which holds {HeldKiB} KiB. All clients hold {UsedKiB} of {LimitKiB} KiB. Raise --max-memory"
+    )]
     private static partial void LogRefused(ILogger logger, string client, long heldKiB, long usedKiB, long limitKiB);
 }

@@ -10,13 +10,20 @@ namespace RaftStore.Services.Watches;
 /// <summary>The reader of a <see cref="WatchStream"/>.</summary>
 internal interface IWatchListener
 {
-    /// <summary>Asks the reader to read again soon. Called on any thread and under locks, so it must neither block nor read.</summary>
+    /// <summary>
+    /// Asks the reader to read again soon. Called on any thread and under locks, so it must neither block nor read.
+    /// </summary>
     void Wake();
 }
 
-/// <summary>A stream of changes for one watch, independent of the API that opened it. Returns each change to the watched keys once, in order. Only one caller
-/// may use the stream at a time, and the stream must be disposed of.</summary>
-/// <remarks>The caller sets a <see cref="Listener"/> and reads once, and again whenever it is woken. An idle stream has no task and no timer.</remarks>
+/// <summary>
+/// A stream of changes for one watch, independent of the API that opened it. Returns each change to the watched keys
+/// once, in order. Only one caller may use the stream at a time, and the stream must be disposed of.
+/// </summary>
+/// <remarks>
+/// The caller sets a <see cref="Listener"/> and reads once, and again whenever it is woken. An idle stream has no task
+/// and no timer.
+/// </remarks>
 internal sealed class WatchStream : IDisposable
 {
     private readonly WatchGroup _group;
@@ -39,7 +46,14 @@ internal sealed class WatchStream : IDisposable
     /// <param name="view">The node's latest state, in which the caller may read the keys.</param>
     /// <param name="watchPermit">The permit that counts this watch against the client's limit.</param>
     /// <param name="idlePermit">The permit for the memory of the watch itself.</param>
-    public WatchStream(WatchOwner owner, WatchQuery query, long after, KvView view, IDisposable watchPermit, MemoryLimiter.Permit idlePermit)
+    public WatchStream(
+        WatchOwner owner,
+        WatchQuery query,
+        long after,
+        KvView view,
+        IDisposable watchPermit,
+        MemoryLimiter.Permit idlePermit
+    )
     {
         Owner = owner;
         _watchPermit = watchPermit;
@@ -83,20 +97,33 @@ internal sealed class WatchStream : IDisposable
     /// <summary>The memory that is reserved for the messages of the last read, in bytes.</summary>
     public long PermitBytes => _permit?.Bytes ?? 0;
 
-    /// <summary>True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes count against
-    /// <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch up.</summary>
+    /// <summary>
+    /// True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes
+    /// count against <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch
+    /// up.
+    /// </summary>
     public bool ReadsHistory { get; private set; }
 
-    /// <summary>The first revision at which the client can start a new watch after this one has ended. The value is 0 unless the watch ended because its next
-    /// changes were compacted or too large for the memory budget.</summary>
+    /// <summary>
+    /// The first revision at which the client can start a new watch after this one has ended. The value is 0 unless the
+    /// watch ended because its next changes were compacted or too large for the memory budget.
+    /// </summary>
     public long ResumeAt { get; private set; }
 
-    /// <summary>True if this node no longer gets the cluster's changes, or if the hub has failed. The caller must end the stream, so that its client
-    /// resumes it.</summary>
-    /// <remarks>If the node is already stalled when a watch is opened, the watch reports the stall only after the hub's next periodic check. Reporting the
-    /// stall at once would make a client with only one endpoint reconnect in a busy loop.</remarks>
-    public bool IsStalled => _group.IsAbandoned || (Hub.Stalls != _stallsAtStart
-        && (Hub.Stall == WatchStallReason.Behind || (Hub.Stall == WatchStallReason.NoLeader && Owner.NeedsLeader)));
+    /// <summary>
+    /// True if this node no longer gets the cluster's changes, or if the hub has failed. The caller must end the
+    /// stream, so that its client resumes it.
+    /// </summary>
+    /// <remarks>
+    /// If the node is already stalled when a watch is opened, the watch reports the stall only after the hub's next
+    /// periodic check. Reporting the stall at once would make a client with only one endpoint reconnect in a busy loop.
+    /// </remarks>
+    public bool IsStalled =>
+        _group.IsAbandoned
+        || (
+            Hub.Stalls != _stallsAtStart
+            && (Hub.Stall == WatchStallReason.Behind || (Hub.Stall == WatchStallReason.NoLeader && Owner.NeedsLeader))
+        );
 
     private ReplicaHost Host => Owner.Host;
 
@@ -104,10 +131,15 @@ internal sealed class WatchStream : IDisposable
 
     private MemoryLimiter Memory => ReadsHistory ? Host.Budget.Watches : Host.Budget.Responses;
 
-    /// <summary>Reads the new changes, if there are any, without waiting. If it adds messages, call <see cref="ReleaseMessages"/> before the next
-    /// read.</summary>
+    /// <summary>
+    /// Reads the new changes, if there are any, without waiting. If it adds messages, call
+    /// <see cref="ReleaseMessages"/> before the next read.
+    /// </summary>
     /// <param name="into">An empty list that receives the messages.</param>
-    /// <returns>False if the caller must use <see cref="CatchUpAsync"/>, because the watch has to read history or wait for memory.</returns>
+    /// <returns>
+    /// False if the caller must use <see cref="CatchUpAsync"/>, because the watch has to read history or wait for
+    /// memory.
+    /// </returns>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
     public bool TryReadNew(List<WatchMessage> into)
     {
@@ -126,8 +158,10 @@ internal sealed class WatchStream : IDisposable
         return true;
     }
 
-    /// <summary>Reads the next messages, if there are any. Waits for a time slice and for memory, but not for changes. If it adds messages, call
-    /// <see cref="ReleaseMessages"/> before the next read.</summary>
+    /// <summary>
+    /// Reads the next messages, if there are any. Waits for a time slice and for memory, but not for changes. If it
+    /// adds messages, call <see cref="ReleaseMessages"/> before the next read.
+    /// </summary>
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="timeout">How long to wait for memory.</param>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
@@ -161,7 +195,9 @@ internal sealed class WatchStream : IDisposable
         Listener?.Wake();
     }
 
-    /// <summary>True if the caller has handled every change up to this revision; see <see cref="ReleaseMessages"/>. Thread-safe.</summary>
+    /// <summary>
+    /// True if the caller has handled every change up to this revision; see <see cref="ReleaseMessages"/>. Thread-safe.
+    /// </summary>
     public bool IsHandled(long upTo)
     {
         long handled = Volatile.Read(ref _handled);
@@ -204,13 +240,21 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>Reads the available messages without waiting.</summary>
-    /// <param name="neededBytes">If not 0, nothing was read, because the watch first needs a permit of this size.</param>
+    /// <param name="neededBytes">
+    /// If not 0, nothing was read, because the watch first needs a permit of this size.
+    /// </param>
     private NextRead Read(List<WatchMessage> into, bool mayReadHistory, out long neededBytes)
     {
-        // Read the hub's revision before reading the group's messages. A message that is published in the meantime is not missed: either the group returns
-        // the message, or the message wakes this watch.
+        // Read the hub's revision before reading the group's messages. A message that is published in the meantime is
+        // not missed: either the group returns the message, or the message wakes this watch.
         long seen = Hub.Seen;
-        bool isInGroup = _group.TryRead(_member, into, ReadsHistory ? null : _permit?.Bytes, out bool hasAll, out neededBytes);
+        bool isInGroup = _group.TryRead(
+            _member,
+            into,
+            ReadsHistory ? null : _permit?.Bytes,
+            out bool hasAll,
+            out neededBytes
+        );
         if (ReadsHistory == isInGroup)
         {
             // The watch has caught up or fallen behind, so its permit is from the wrong limiter.
@@ -241,8 +285,10 @@ internal sealed class WatchStream : IDisposable
         return hasAll ? NextRead.OnChange : NextRead.Now;
     }
 
-    /// <summary>True if the store's revision was raised past the watch's start revision. That revision comes from another store, whose data is being imported
-    /// into this cluster.</summary>
+    /// <summary>
+    /// True if the store's revision was raised past the watch's start revision. That revision comes from another store,
+    /// whose data is being imported into this cluster.
+    /// </summary>
     private bool IsSkipped(KvView latest)
     {
         long leadBefore = _revisionLead;
@@ -253,7 +299,8 @@ internal sealed class WatchStream : IDisposable
 
     private NextRead ReadHistory(List<WatchMessage> into, out long neededBytes)
     {
-        // Skip ahead over revisions with no changes for this watch. Without this skip, the watch could fail on a compacted revision that has no changes for it.
+        // Skip ahead over revisions with no changes for this watch. Without this skip, the watch could fail on a
+        // compacted revision that has no changes for it.
         Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
         neededBytes = 0;
         Replica replica = Host.StartedReplica;
@@ -294,7 +341,8 @@ internal sealed class WatchStream : IDisposable
         }
         catch (RevisionCompactedException)
         {
-            // The requested revisions were compacted during this read. The next attempt to read will determine the oldest revision that is still available.
+            // The requested revisions were compacted during this read. The next attempt to read will determine the
+            // oldest revision that is still available.
             into.Clear();
             neededBytes = 0;
         }
@@ -304,11 +352,16 @@ internal sealed class WatchStream : IDisposable
         return neededBytes;
     }
 
-    /// <summary>Small changes use their client's share of <see cref="MemoryBudget.Streams"/>, so that they do not wait behind long responses.</summary>
-    private bool TryReserveSmall(long bytes) => bytes <= MemoryBudget.FreeBytes && (_permit = Host.Budget.Streams.TryAcquire(Owner.Client, bytes)) is not null;
+    /// <summary>
+    /// Small changes use their client's share of <see cref="MemoryBudget.Streams"/>, so that they do not wait behind
+    /// long responses.
+    /// </summary>
+    private bool TryReserveSmall(long bytes) =>
+        bytes <= MemoryBudget.FreeBytes && (_permit = Host.Budget.Streams.TryAcquire(Owner.Client, bytes)) is not null;
 
     [MemberNotNullWhen(true, nameof(_permit))]
-    private bool TryReserve(long bytes) => (_permit ??= Memory.TryAcquire(Owner.MemoryOwner ?? Owner, bytes)) is not null;
+    private bool TryReserve(long bytes) =>
+        (_permit ??= Memory.TryAcquire(Owner.MemoryOwner ?? Owner, bytes)) is not null;
 
     private void ReleasePermit()
     {
@@ -317,8 +370,10 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>Checks the caller's permissions again.</summary>
-    /// <param name="view">The state that holds the permissions; null if the node has no loaded state. The state must be at least as new as the changes that the
-    /// watch is about to return.</param>
+    /// <param name="view">
+    /// The state that holds the permissions; null if the node has no loaded state. The state must be at least as new as
+    /// the changes that the watch is about to return.
+    /// </param>
     private void CheckPermissions(KvView? view)
     {
         _rules = view?.Table<AuthView>() ?? _rules;

@@ -2,8 +2,10 @@ using System.Security.Cryptography;
 
 namespace RaftStore.Storage.Encryption;
 
-/// <summary>AES-256-GCM with a random nonce for each message (NIST SP 800-38D §8.2.2). A position in a file would not do as a nonce: a torn write is
-/// overwritten, and two copies of a disk go on at the same position. Not thread-safe.</summary>
+/// <summary>
+/// AES-256-GCM with a random nonce for each message (NIST SP 800-38D §8.2.2). A position in a file would not do as a
+/// nonce: a torn write is overwritten, and two copies of a disk go on at the same position. Not thread-safe.
+/// </summary>
 /// <remarks><code>12 bytes of nonce | 16 bytes of tag | the ciphertext</code></remarks>
 internal sealed class Cipher(ReadOnlySpan<byte> key, Action<Span<byte>> fillRandom) : IDisposable
 {
@@ -16,7 +18,9 @@ internal sealed class Cipher(ReadOnlySpan<byte> key, Action<Span<byte>> fillRand
     /// <inheritdoc/>
     public void Dispose() => _aes.Dispose();
 
-    /// <param name="message">Receives the result, which is <see cref="OverheadBytes"/> longer than the plaintext.</param>
+    /// <param name="message">
+    /// Receives the result, which is <see cref="OverheadBytes"/> longer than the plaintext.
+    /// </param>
     internal void Encrypt(ReadOnlySpan<byte> plaintext, ReadOnlySpan<byte> associatedData, Span<byte> message)
     {
         Span<byte> nonce = message[..NonceBytes];
@@ -29,7 +33,13 @@ internal sealed class Cipher(ReadOnlySpan<byte> key, Action<Span<byte>> fillRand
     {
         try
         {
-            _aes.Decrypt(message[..NonceBytes], message[OverheadBytes..], message[NonceBytes..OverheadBytes], plaintext, associatedData);
+            _aes.Decrypt(
+                message[..NonceBytes],
+                message[OverheadBytes..],
+                message[NonceBytes..OverheadBytes],
+                plaintext,
+                associatedData
+            );
             return true;
         }
         catch (AuthenticationTagMismatchException)

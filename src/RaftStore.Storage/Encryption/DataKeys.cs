@@ -15,8 +15,10 @@ public readonly record struct DataKeyId(uint Value)
     public override string ToString() => this == None ? "none" : Value.ToString("x8", CultureInfo.InvariantCulture);
 }
 
-/// <summary>The keys of <c>--data-key-file</c> (ADR 57). The first encrypts, and all decrypt. No key encrypts anything itself: each segment and each snapshot
-/// has its own, which is derived with HKDF-SHA256 (RFC 5869). Thread-safe.</summary>
+/// <summary>
+/// The keys of <c>--data-key-file</c> (ADR 57). The first encrypts, and all decrypt. No key encrypts anything itself:
+/// each segment and each snapshot has its own, which is derived with HKDF-SHA256 (RFC 5869). Thread-safe.
+/// </summary>
 public sealed class DataKeys
 {
     private const int KeyBytes = 32;
@@ -33,7 +35,9 @@ public sealed class DataKeys
     /// <summary>The key that encrypts new data.</summary>
     public DataKeyId Current => _keys.Length == 0 ? DataKeyId.None : _keys[0].Id;
 
-    /// <summary>The source of nonces and salts. Only the simulator replaces it, because its runs must be repeatable.</summary>
+    /// <summary>
+    /// The source of nonces and salts. Only the simulator replaces it, because its runs must be repeatable.
+    /// </summary>
     internal Action<Span<byte>> FillRandom { get; init; } = RandomNumberGenerator.Fill;
 
     /// <summary>Reads a <see cref="KeyFile"/>; <see cref="None"/> for a null path.</summary>
@@ -49,17 +53,25 @@ public sealed class DataKeys
         byte[][] lines = KeyFile.Read(path);
         if (dataPath is not null && IsInside(path, dataPath))
         {
-            throw new KeyFileException($"{path} is inside the data directory, so whoever copies the data would get the key too: move it.");
+            throw new KeyFileException(
+                $"{path} is inside the data directory, so whoever copies the data would get the key too: move it."
+            );
         }
 
         return new DataKeys(lines.Select(Decode));
     }
 
-    /// <summary>True if <paramref name="recorded"/> is a state hash as <see cref="Conceal(UInt128)"/> has stored it, with any of the keys or with
-    /// none.</summary>
-    public bool Matches(UInt128 hash, UInt128 recorded) => hash == recorded || Array.Exists(_keys, key => Conceal(key.Secret, hash) == recorded);
+    /// <summary>
+    /// True if <paramref name="recorded"/> is a state hash as <see cref="Conceal(UInt128)"/> has stored it, with any of
+    /// the keys or with none.
+    /// </summary>
+    public bool Matches(UInt128 hash, UInt128 recorded) =>
+        hash == recorded || Array.Exists(_keys, key => Conceal(key.Secret, hash) == recorded);
 
-    /// <summary>Turns a state hash into one that only a key's owner can compute. The difference of two plain hashes would confirm a guessed value.</summary>
+    /// <summary>
+    /// Turns a state hash into one that only a key's owner can compute. The difference of two plain hashes would
+    /// confirm a guessed value.
+    /// </summary>
     internal UInt128 Conceal(UInt128 hash) => _keys.Length == 0 ? hash : Conceal(_keys[0].Secret, hash);
 
     /// <summary>Checks that a file can be decrypted.</summary>
@@ -71,8 +83,16 @@ public sealed class DataKeys
             return;
         }
 
-        string given = _keys.Length == 0 ? "there is no --data-key-file" : $"--data-key-file has only {string.Join(", ", _keys.Select(key => key.Id))}";
-        throw new DataDirectoryException(path, -1, $"the file is encrypted with the key {id}, but {given}", "Nothing was changed. Give a file with that key")
+        string given =
+            _keys.Length == 0
+                ? "there is no --data-key-file"
+                : $"--data-key-file has only {string.Join(", ", _keys.Select(key => key.Id))}";
+        throw new DataDirectoryException(
+            path,
+            -1,
+            $"the file is encrypted with the key {id}, but {given}",
+            "Nothing was changed. Give a file with that key"
+        )
         {
             IsKeyMissing = true,
         };
@@ -94,10 +114,13 @@ public sealed class DataKeys
         string prefix = Path.TrimEndingDirectorySeparator(RealPathOf(directory)) + Path.DirectorySeparatorChar;
         return RealPathOf(file).StartsWith(prefix, StringComparison.Ordinal);
 
-        static string RealPathOf(string path) => (OperatingSystem.IsLinux() ? Libc.RealPath(path, buffer: 0) : null) ?? Path.GetFullPath(path);
+        static string RealPathOf(string path) =>
+            (OperatingSystem.IsLinux() ? Libc.RealPath(path, buffer: 0) : null) ?? Path.GetFullPath(path);
     }
 
-    /// <summary>A key is the same in every notation, so that it still works after a secret store has changed that.</summary>
+    /// <summary>
+    /// A key is the same in every notation, so that it still works after a secret store has changed that.
+    /// </summary>
     private static byte[] Decode(byte[] line)
     {
         if (line.Length == KeyBytes)

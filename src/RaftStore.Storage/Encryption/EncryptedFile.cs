@@ -2,11 +2,13 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Encryption;
 
-/// <summary>Encrypts a snapshot file in chunks of a fixed size, so that any offset can be read. Offsets and lengths are those of the plaintext. Not
-/// thread-safe.</summary>
+/// <summary>
+/// Encrypts a snapshot file in chunks of a fixed size, so that any offset can be read. Offsets and lengths are those of
+/// the plaintext. Not thread-safe.
+/// </summary>
 /// <remarks>
-/// A chunk that is not authentic reads as zeros, like a sector that a disk has lost. So the snapshot's own checksums report damage, and a missing end, as they
-/// do without encryption.
+/// A chunk that is not authentic reads as zeros, like a sector that a disk has lost. So the snapshot's own checksums
+/// report damage, and a missing end, as they do without encryption.
 /// <code>
 ///  0  u32  magic "RSEN"
 ///  4  u16  format, 1
@@ -45,7 +47,9 @@ public sealed class EncryptedFile : ChunkedFile, IFile
         LengthBytes = (chunks * ChunkBytes) + Math.Max(0, restBytes - Cipher.OverheadBytes);
     }
 
-    /// <summary>Gives access to the plaintext of an existing file. A file that is not encrypted is returned as it is.</summary>
+    /// <summary>
+    /// Gives access to the plaintext of an existing file. A file that is not encrypted is returned as it is.
+    /// </summary>
     /// <param name="file">The result takes ownership of the file. It is closed if this method throws.</param>
     /// <param name="path">The file's path, for messages.</param>
     /// <exception cref="DataDirectoryException">The file's key is missing.</exception>
@@ -70,7 +74,10 @@ public sealed class EncryptedFile : ChunkedFile, IFile
     /// <remarks>A write must leave no gap. Each chunk that it touches is encrypted again, with a new nonce.</remarks>
     public void Write(long offsetBytes, ReadOnlySpan<byte> source)
     {
-        Invariant.Check(offsetBytes <= LengthBytes, $"a write at {offsetBytes} would leave a gap in an encrypted file of {LengthBytes} bytes");
+        Invariant.Check(
+            offsetBytes <= LengthBytes,
+            $"a write at {offsetBytes} would leave a gap in an encrypted file of {LengthBytes} bytes"
+        );
         if (LengthBytes == 0)
         {
             _file.Write(0, _header);
@@ -144,7 +151,8 @@ public sealed class EncryptedFile : ChunkedFile, IFile
 
     private static DataKeyId KeyIn(ReadOnlySpan<byte> header)
     {
-        bool isIntact = BinaryPrimitives.ReadUInt32LittleEndian(header) == Magic
+        bool isIntact =
+            BinaryPrimitives.ReadUInt32LittleEndian(header) == Magic
             && BinaryPrimitives.ReadUInt16LittleEndian(header[sizeof(uint)..]) == Format
             && BinaryPrimitives.ReadUInt32LittleEndian(header[CrcOffset..]) == Crc32C.Compute(header[..CrcOffset]);
         return isIntact ? new DataKeyId(BinaryPrimitives.ReadUInt32LittleEndian(header[KeyOffset..])) : DataKeyId.None;
@@ -165,7 +173,10 @@ public sealed class EncryptedFile : ChunkedFile, IFile
         Span<byte> message = _stored.AsSpan(0, plaintext.Length + Cipher.OverheadBytes);
         Span<byte> associatedData = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(associatedData, number);
-        if (_file.Read(OffsetOf(number), message) < message.Length || !_cipher.TryDecrypt(message, associatedData, plaintext))
+        if (
+            _file.Read(OffsetOf(number), message) < message.Length
+            || !_cipher.TryDecrypt(message, associatedData, plaintext)
+        )
         {
             plaintext.Clear();
         }

@@ -7,8 +7,11 @@ namespace RaftStore.Storage.Encryption;
 /// <summary>A key file cannot be used. The message is a clause that names the file.</summary>
 public sealed class KeyFileException(string message) : Exception(message);
 
-/// <summary>The format of <c>--data-key-file</c> and <c>--backup-key-file</c>: text with one key per line and comment lines that start with <c>#</c>, or
-/// exactly 32 bytes that are not text. A key is 64 or more hexadecimal digits, or 32 bytes in base64.</summary>
+/// <summary>
+/// The format of <c>--data-key-file</c> and <c>--backup-key-file</c>: text with one key per line and comment lines that
+/// start with <c>#</c>, or exactly 32 bytes that are not text. A key is 64 or more hexadecimal digits, or 32 bytes in
+/// base64.
+/// </summary>
 public static partial class KeyFile
 {
     private const int BinaryKeyBytes = 32;
@@ -19,7 +22,9 @@ public static partial class KeyFile
 
     /// <summary>Reads the secrets in the order of their lines. A secret is its line's text.</summary>
     /// <returns>At least one secret.</returns>
-    /// <exception cref="KeyFileException">The file cannot be read, has no key, or has a line that is neither a key nor a comment.</exception>
+    /// <exception cref="KeyFileException">
+    /// The file cannot be read, has no key, or has a line that is neither a key nor a comment.
+    /// </exception>
     public static byte[][] Read(string path)
     {
         byte[] content = new byte[MaxFileBytes];
@@ -40,12 +45,15 @@ public static partial class KeyFile
 
         // The reader skips a byte order mark, and decodes the UTF-16 that Windows PowerShell writes.
         using StreamReader text = new(new MemoryStream(content));
-        string[] lines = text.ReadToEnd().Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        string[] lines = text.ReadToEnd()
+            .Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         string[] keys = Array.FindAll(lines, line => line[0] != '#');
         if (content.Length == MaxFileBytes || keys.Length == 0 || !Array.TrueForAll(keys, KeyFormat.IsMatch))
         {
-            throw new KeyFileException($"{path} must hold a key, and each line that is not a # comment must be one: "
-                + "64 hexadecimal digits, or 32 bytes in base64. Create one with: openssl rand -hex 32");
+            throw new KeyFileException(
+                $"{path} must hold a key, and each line that is not a # comment must be one: "
+                    + "64 hexadecimal digits, or 32 bytes in base64. Create one with: openssl rand -hex 32"
+            );
         }
 
         return Array.ConvertAll(keys, key => Encoding.UTF8.GetBytes(key));

@@ -10,7 +10,7 @@ public abstract class ChunkedFile : IReadableFile
     public int Read(long offsetBytes, Span<byte> target)
     {
         int total = (int)Math.Clamp(LengthBytes - offsetBytes, 0, target.Length);
-        for (int done = 0; done < total;)
+        for (int done = 0; done < total; )
         {
             ReadOnlySpan<byte> rest = Fetch(offsetBytes + done);
             int count = Math.Min(rest.Length, total - done);

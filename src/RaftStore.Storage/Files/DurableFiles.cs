@@ -1,20 +1,31 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Writes files atomically. A file appears under its final name only when it is complete and durable.</summary>
+/// <summary>
+/// Writes files atomically. A file appears under its final name only when it is complete and durable.
+/// </summary>
 internal static class DurableFiles
 {
-    /// <summary>The suffix of unfinished files. Unfinished files are ignored, and the next start removes or overwrites them.</summary>
+    /// <summary>
+    /// The suffix of unfinished files. Unfinished files are ignored, and the next start removes or overwrites them.
+    /// </summary>
     internal const string TemporarySuffix = ".tmp";
 
     /// <summary>The path of a file in a directory, in the format that <see cref="IFileSystem"/> uses.</summary>
-    internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
+    internal static string Combine(string directory, string name) =>
+        directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
-    /// <summary>Creates a directory and its missing parents, and syncs the parent of each created directory. Without these syncs, a power failure could remove
-    /// the directory. Depending on which directory was lost, the node would restart as a new node or without its snapshots.</summary>
+    /// <summary>
+    /// Creates a directory and its missing parents, and syncs the parent of each created directory. Without these
+    /// syncs, a power failure could remove the directory. Depending on which directory was lost, the node would restart
+    /// as a new node or without its snapshots.
+    /// </summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);
-        string holder = parent is null ? "/" : parent.Length == 0 ? "." : parent;
+        string holder =
+            parent is null ? "/"
+            : parent.Length == 0 ? "."
+            : parent;
         if (parent is { Length: > 0 } && !files.DirectoryExists(parent))
         {
             CreateDirectory(files, parent);
@@ -24,8 +35,10 @@ internal static class DurableFiles
         files.SyncDirectory(holder);
     }
 
-    /// <summary>Replaces the named file with <paramref name="content"/>: writes a temporary file, syncs it, renames it and syncs the directory. A crash leaves
-    /// the old file or the new one.</summary>
+    /// <summary>
+    /// Replaces the named file with <paramref name="content"/>: writes a temporary file, syncs it, renames it and syncs
+    /// the directory. A crash leaves the old file or the new one.
+    /// </summary>
     internal static void Replace(IFileSystem files, string directory, string name, ReadOnlySpan<byte> content)
     {
         string target = Combine(directory, name);
@@ -40,7 +53,9 @@ internal static class DurableFiles
         files.SyncDirectory(directory);
     }
 
-    /// <summary>Creates an empty file durably, unless it exists. An empty file needs no data block on a full disk.</summary>
+    /// <summary>
+    /// Creates an empty file durably, unless it exists. An empty file needs no data block on a full disk.
+    /// </summary>
     /// <param name="directory">The directory that holds the file.</param>
     internal static void CreateEmpty(IFileSystem files, string directory, string path)
     {
@@ -63,7 +78,10 @@ internal static class DurableFiles
         return files.Open(path, FileOpenMode.CreateNew);
     }
 
-    /// <summary>Removes unfinished files from a directory. The removal is not synced, because a file that reappears after a crash does no harm.</summary>
+    /// <summary>
+    /// Removes unfinished files from a directory. The removal is not synced, because a file that reappears after a
+    /// crash does no harm.
+    /// </summary>
     internal static void DeleteTemporaries(IFileSystem files, string directory, string? kept = null)
     {
         foreach (string name in files.ListFiles(directory))
@@ -76,16 +94,21 @@ internal static class DurableFiles
     }
 
     /// <summary>Reads a whole file.</summary>
-    /// <exception cref="DataDirectoryException">The file is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. The length is
-    /// checked before any memory is allocated.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// The file is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. The length is
+    /// checked before any memory is allocated.
+    /// </exception>
     internal static byte[] ReadAll(IFileSystem files, string path, int maxLengthBytes)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
         long length = file.LengthBytes;
         if (length > maxLengthBytes)
         {
-            throw new DataDirectoryException(path, maxLengthBytes,
-                $"the file has {length} bytes, but can have at most {maxLengthBytes}: it is damaged, or another program wrote it");
+            throw new DataDirectoryException(
+                path,
+                maxLengthBytes,
+                $"the file has {length} bytes, but can have at most {maxLengthBytes}: it is damaged, or another program wrote it"
+            );
         }
 
         byte[] content = new byte[length];

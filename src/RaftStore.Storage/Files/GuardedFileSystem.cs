@@ -5,9 +5,12 @@ namespace RaftStore.Storage.Files;
 /// <param name="Obstacle">Why the files cannot be written again, as a clause; null if no attempt has failed.</param>
 public sealed record FileLoss(string Path, string? Obstacle);
 
-/// <summary>Keeps the files of a running node at their paths (ADR 53). Every file that is opened here stays open until it is deleted here. If another program
-/// deletes, moves or replaces such a file, its content is still there, and <see cref="Check"/> writes it again. An operation on a path first makes sure that
-/// the path is still the node's own, and waits while it is not. Thread-safe.</summary>
+/// <summary>
+/// Keeps the files of a running node at their paths (ADR 53). Every file that is opened here stays open until it is
+/// deleted here. If another program deletes, moves or replaces such a file, its content is still there, and
+/// <see cref="Check"/> writes it again. An operation on a path first makes sure that the path is still the node's own,
+/// and waits while it is not. Thread-safe.
+/// </summary>
 public sealed class GuardedFileSystem : IFileSystem, IDisposable
 {
     private const string ForeignSuffix = ".foreign";
@@ -34,7 +37,14 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
     /// <param name="heldLock">The lock on that file, which this object now owns.</param>
     /// <param name="markerPath">A file whose existence keeps a node from starting.</param>
     /// <param name="subdirectories">The directories that the node uses. They need not exist yet.</param>
-    internal GuardedFileSystem(IFileSystem files, string root, string lockPath, IDisposable heldLock, string markerPath, IEnumerable<string> subdirectories)
+    internal GuardedFileSystem(
+        IFileSystem files,
+        string root,
+        string lockPath,
+        IDisposable heldLock,
+        string markerPath,
+        IEnumerable<string> subdirectories
+    )
     {
         _files = files;
         _root = root;
@@ -56,24 +66,37 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         }
     }
 
-    /// <summary>Null while all files are known to be at their paths. Otherwise the node must not acknowledge or vote. Never blocks.</summary>
+    /// <summary>
+    /// Null while all files are known to be at their paths. Otherwise the node must not acknowledge or vote. Never
+    /// blocks.
+    /// </summary>
     public FileLoss? Loss => _loss;
 
     /// <summary>The last loss that has ended; null if there was none. Never blocks.</summary>
     public FileLoss? LastRepaired => _lastRepaired;
 
-    /// <summary>A number that changes while files are being written again, so that a long rewrite is not mistaken for a hung disk.</summary>
+    /// <summary>
+    /// A number that changes while files are being written again, so that a long rewrite is not mistaken for a hung
+    /// disk.
+    /// </summary>
     public int Progress => Volatile.Read(ref _copiedPieces);
 
-    /// <summary>Blocks for a while, before an operation that waits for lost files tries again. It may throw to end the wait. If it is null, as in a simulation,
-    /// such an operation fails instead.</summary>
+    /// <summary>
+    /// Blocks for a while, before an operation that waits for lost files tries again. It may throw to end the wait. If
+    /// it is null, as in a simulation, such an operation fails instead.
+    /// </summary>
     public Action? Pause { get; set; }
 
     /// <summary>Tells whether the directory that has taken the place of the node's own is a copy of it.</summary>
     internal Func<bool> IsReplacedByCopy { get; init; } = () => false;
 
-    /// <summary>Checks every path, and writes the lost files again. If nothing is lost, this costs one <c>statx</c> for each file.</summary>
-    /// <returns>True if all files are at their paths, and as durable as they were. Otherwise <see cref="Loss"/> says why not.</returns>
+    /// <summary>
+    /// Checks every path, and writes the lost files again. If nothing is lost, this costs one <c>statx</c> for each
+    /// file.
+    /// </summary>
+    /// <returns>
+    /// True if all files are at their paths, and as durable as they were. Otherwise <see cref="Loss"/> says why not.
+    /// </returns>
     public bool Check()
     {
         lock (_gate)
@@ -99,20 +122,20 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
 
     /// <inheritdoc/>
     public IFile Open(string path, FileOpenMode mode) => Run(path, () =>
-    {
-        lock (_gate)
         {
-            HeldFile held = _held.GetValueOrDefault(path) ?? new HeldFile(_files);
-            if (mode != FileOpenMode.Read || !_held.ContainsKey(path))
+            lock (_gate)
             {
-                held.Open(path, mode);
-                _held[path] = held;
-            }
+                HeldFile held = _held.GetValueOrDefault(path) ?? new HeldFile(_files);
+                if (mode != FileOpenMode.Read || !_held.ContainsKey(path))
+                {
+                    held.Open(path, mode);
+                    _held[path] = held;
+                }
 
-            // A reader gets its own descriptor, so that it never waits for a writer's sync.
-            return mode == FileOpenMode.Read ? _files.Open(path, mode) : held;
-        }
-    });
+                // A reader gets its own descriptor, so that it never waits for a writer's sync.
+                return mode == FileOpenMode.Read ? _files.Open(path, mode) : held;
+            }
+        });
 
     /// <inheritdoc/>
     public bool FileExists(string path) => Run(path, () => _files.FileExists(path));
@@ -122,65 +145,69 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
 
     /// <inheritdoc/>
     public void CreateDirectory(string path) => Run(path, () =>
-    {
-        lock (_gate)
         {
-            _files.CreateDirectory(path);
-            _subdirectories[path] = IdAt(path);
-        }
-    });
+            lock (_gate)
+            {
+                _files.CreateDirectory(path);
+                _subdirectories[path] = IdAt(path);
+            }
+        });
 
     /// <inheritdoc/>
     public IReadOnlyList<string> ListFiles(string directory) => Run(directory, () => _files.ListFiles(directory));
 
     /// <inheritdoc/>
-    public IReadOnlyList<string> ListDirectories(string directory) => Run(directory, () => _files.ListDirectories(directory));
+    public IReadOnlyList<string> ListDirectories(string directory) =>
+        Run(directory, () => _files.ListDirectories(directory));
 
     /// <inheritdoc/>
     public void Rename(string from, string to) => Run(from, () =>
-    {
-        HeldFile? replaced;
-        lock (_gate)
         {
-            _files.Rename(from, to);
-            _held.Remove(to, out replaced);
-            if (_held.Remove(from, out HeldFile? moved))
+            HeldFile? replaced;
+            lock (_gate)
             {
-                _held.Add(to, moved);
+                _files.Rename(from, to);
+                _held.Remove(to, out replaced);
+                if (_held.Remove(from, out HeldFile? moved))
+                {
+                    _held.Add(to, moved);
+                }
             }
-        }
 
-        replaced?.Close();
-    });
+            replaced?.Close();
+        });
 
     /// <inheritdoc/>
     public void Delete(string path) => Run(path, () =>
-    {
-        HeldFile? deleted;
-        lock (_gate)
         {
-            _files.Delete(path);
-            _held.Remove(path, out deleted);
-        }
+            HeldFile? deleted;
+            lock (_gate)
+            {
+                _files.Delete(path);
+                _held.Remove(path, out deleted);
+            }
 
-        // Freeing a large file takes long, so the log's thread must not have to wait for it.
-        deleted?.Close();
-    });
+            // Freeing a large file takes long, so the log's thread must not have to wait for it.
+            deleted?.Close();
+        });
 
     /// <inheritdoc/>
     public void DeleteDirectory(string path) => Run(path, () =>
-    {
-        lock (_gate)
         {
-            _files.DeleteDirectory(path);
-            _subdirectories.Remove(path);
-        }
-    });
+            lock (_gate)
+            {
+                _files.DeleteDirectory(path);
+                _subdirectories.Remove(path);
+            }
+        });
 
     /// <inheritdoc/>
     public void SyncDirectory(string directory) => Run(directory, () => _files.SyncDirectory(directory));
 
-    /// <summary>The free space, or its last known value while the directory is lost. The event loop calls this, so it neither waits nor fails.</summary>
+    /// <summary>
+    /// The free space, or its last known value while the directory is lost. The event loop calls this, so it neither
+    /// waits nor fails.
+    /// </summary>
     public long FreeBytes(string directory)
     {
         if (_loss is not null)
@@ -233,10 +260,10 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
     }
 
     private void Run(string path, Action operation) => Run(path, () =>
-    {
-        operation();
-        return true;
-    });
+        {
+            operation();
+            return true;
+        });
 
     private T Run<T>(string path, Func<T> operation)
     {
@@ -259,7 +286,13 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         {
             if (Pause is null)
             {
-                throw new StorageIoException("open", path, -1, Errno.NoEntry, $"files have vanished, and {_loss?.Obstacle}");
+                throw new StorageIoException(
+                    "open",
+                    path,
+                    -1,
+                    Errno.NoEntry,
+                    $"files have vanished, and {_loss?.Obstacle}"
+                );
             }
 
             Pause();
@@ -274,7 +307,9 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         }
     }
 
-    /// <summary>Checks the directories, the lock, and some files. A path that cannot be examined counts as lost.</summary>
+    /// <summary>
+    /// Checks the directories, the lock, and some files. A path that cannot be examined counts as lost.
+    /// </summary>
     /// <returns>The first lost path; null if there is none.</returns>
     private string? FindLost(IEnumerable<string> files)
     {
@@ -293,7 +328,9 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
                 }
             }
 
-            return IdAt(_lockPath) != _lockId ? _lockPath : files.FirstOrDefault(path => _held.TryGetValue(path, out HeldFile? file) && !file.IsAt(path));
+            return IdAt(_lockPath) != _lockId
+                ? _lockPath
+                : files.FirstOrDefault(path => _held.TryGetValue(path, out HeldFile? file) && !file.IsAt(path));
         }
         catch (StorageIoException failure)
         {
@@ -370,7 +407,8 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
 
     private string? RewriteAll()
     {
-        // Until every file is back, the directory may look intact although it lacks a vote or an entry. So a crash must leave one that is refused.
+        // Until every file is back, the directory may look intact although it lacks a vote or an entry. So a crash must
+        // leave one that is refused.
         DurableFiles.CreateEmpty(_files, _root, _markerPath);
         foreach (string directory in _subdirectories.Keys.ToArray())
         {
@@ -413,7 +451,12 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
     }
 
     private string[] DataFilesIn(string directory) =>
-        [.. _files.ListFiles(directory).Where(name => Path.GetExtension(name) is ".wal" or ".snap").Select(name => DurableFiles.Combine(directory, name))];
+        [
+            .. _files
+                .ListFiles(directory)
+                .Where(name => Path.GetExtension(name) is ".wal" or ".snap")
+                .Select(name => DurableFiles.Combine(directory, name)),
+        ];
 
     private FileId? IdAt(string path) => _files.Stat(path)?.Id;
 }

@@ -1,10 +1,15 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>A file that <see cref="GuardedFileSystem"/> keeps open, so that its content outlives its name. Its writers share this object, so they continue in
-/// the copy after a <see cref="Rewrite"/>. Reads, writes and syncs are thread-safe; the other members need the guard's lock.</summary>
+/// <summary>
+/// A file that <see cref="GuardedFileSystem"/> keeps open, so that its content outlives its name. Its writers share
+/// this object, so they continue in the copy after a <see cref="Rewrite"/>. Reads, writes and syncs are thread-safe;
+/// the other members need the guard's lock.
+/// </summary>
 internal sealed class HeldFile : IFile
 {
-    /// <summary>How much is copied at a time. <c>SegmentPool</c> explains why larger writes would slow down the log.</summary>
+    /// <summary>
+    /// How much is copied at a time. <c>SegmentPool</c> explains why larger writes would slow down the log.
+    /// </summary>
     private const int PieceBytes = 32 << 10;
 
     private const string CopyName = "copy" + DurableFiles.TemporarySuffix;
@@ -64,9 +69,7 @@ internal sealed class HeldFile : IFile
     }
 
     /// <summary>Does nothing: the file stays open until <see cref="Close"/>.</summary>
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 
     /// <summary>Holds the file at a path from now on.</summary>
     internal void Open(string path, FileOpenMode mode)
@@ -95,7 +98,9 @@ internal sealed class HeldFile : IFile
         return !_wasTruncated;
     }
 
-    /// <summary>Puts a synced copy of the file at a path, and holds the copy from now on. The caller syncs the directory.</summary>
+    /// <summary>
+    /// Puts a synced copy of the file at a path, and holds the copy from now on. The caller syncs the directory.
+    /// </summary>
     /// <param name="copied">Called after each piece.</param>
     /// <returns>Why that is impossible, as a clause; null on success.</returns>
     /// <exception cref="StorageIoException">The disk failed. The original is still held.</exception>

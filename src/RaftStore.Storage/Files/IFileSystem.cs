@@ -9,8 +9,10 @@ public enum FileOpenMode
     /// <summary>The file must exist; it can be read and written.</summary>
     ReadWrite,
 
-    /// <summary>The file must not exist. The file is created empty, and can be read and written. Only <see cref="IFileSystem.SyncDirectory"/> makes the new
-    /// file's name durable.</summary>
+    /// <summary>
+    /// The file must not exist. The file is created empty, and can be read and written. Only
+    /// <see cref="IFileSystem.SyncDirectory"/> makes the new file's name durable.
+    /// </summary>
     CreateNew,
 }
 
@@ -24,10 +26,14 @@ public readonly record struct FileId(ulong Device, ulong Inode);
 /// <param name="LengthBytes">The file's length; meaningless for a directory.</param>
 public readonly record struct FileStatus(FileId Id, long LengthBytes);
 
-/// <summary>The file operations that RaftStore needs. <see cref="FileSystems.Default"/> is the local disk. Paths are absolute or relative, and <c>/</c>
-/// separates their parts.</summary>
-/// <remarks>An implementation must report every error, especially a failed sync. Failures are <see cref="StorageIoException"/>, which includes the operation,
-/// path, offset and errno.</remarks>
+/// <summary>
+/// The file operations that RaftStore needs. <see cref="FileSystems.Default"/> is the local disk. Paths are absolute or
+/// relative, and <c>/</c> separates their parts.
+/// </summary>
+/// <remarks>
+/// An implementation must report every error, especially a failed sync. Failures are <see cref="StorageIoException"/>,
+/// which includes the operation, path, offset and errno.
+/// </remarks>
 public interface IFileSystem
 {
     /// <summary>Opens or creates a file.</summary>
@@ -42,7 +48,9 @@ public interface IFileSystem
     /// <summary>Describes the file or directory at a path, following symbolic links; null if there is none.</summary>
     FileStatus? Stat(string path);
 
-    /// <summary>Creates a directory with mode 0700, and its missing parents. Does nothing if the directory exists.</summary>
+    /// <summary>
+    /// Creates a directory with mode 0700, and its missing parents. Does nothing if the directory exists.
+    /// </summary>
     void CreateDirectory(string path);
 
     /// <summary>The names (without path) of the files in a directory, in ordinal order.</summary>
@@ -51,8 +59,11 @@ public interface IFileSystem
     /// <summary>The names (without path) of the directories in a directory, in ordinal order.</summary>
     IReadOnlyList<string> ListDirectories(string directory);
 
-    /// <summary>Renames a file or a directory. A file replaces any file at the target; a directory replaces only an empty directory. The rename is durable only
-    /// after <see cref="SyncDirectory"/> has been called on each directory involved.</summary>
+    /// <summary>
+    /// Renames a file or a directory. A file replaces any file at the target; a directory replaces only an empty
+    /// directory. The rename is durable only after <see cref="SyncDirectory"/> has been called on each directory
+    /// involved.
+    /// </summary>
     void Rename(string from, string to);
 
     /// <summary>Removes a file. The removal is durable only after <see cref="SyncDirectory"/>.</summary>
@@ -64,7 +75,10 @@ public interface IFileSystem
     /// <summary>Syncs a directory, so that all creations, renames and deletions in it are durable.</summary>
     void SyncDirectory(string directory);
 
-    /// <summary>The free space for files in the given directory, in bytes, as reported by the system; <c>long.MaxValue / 2</c> if there is no limit.</summary>
+    /// <summary>
+    /// The free space for files in the given directory, in bytes, as reported by the system; <c>long.MaxValue / 2</c>
+    /// if there is no limit.
+    /// </summary>
     long FreeBytes(string directory);
 
     /// <summary>Takes a lock, which the system releases when the process ends. Creates the file if necessary.</summary>
@@ -78,7 +92,9 @@ public interface IReadableFile : IDisposable
     /// <summary>The file's current length, including unsynced writes.</summary>
     long LengthBytes { get; }
 
-    /// <summary>Fills <paramref name="target"/> from <paramref name="offsetBytes"/> onwards, up to the end of the file.</summary>
+    /// <summary>
+    /// Fills <paramref name="target"/> from <paramref name="offsetBytes"/> onwards, up to the end of the file.
+    /// </summary>
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     int Read(long offsetBytes, Span<byte> target);
 }
@@ -86,10 +102,15 @@ public interface IReadableFile : IDisposable
 /// <summary>An open file. Not thread-safe.</summary>
 public interface IFile : IReadableFile
 {
-    /// <summary>Writes all of <paramref name="source"/>, extending the file if necessary. Not durable before <see cref="DataSync"/>.</summary>
+    /// <summary>
+    /// Writes all of <paramref name="source"/>, extending the file if necessary. Not durable before
+    /// <see cref="DataSync"/>.
+    /// </summary>
     void Write(long offsetBytes, ReadOnlySpan<byte> source);
 
-    /// <summary>Makes all written bytes and the file's length durable (<c>fdatasync</c>). An error is final: earlier writes may or may not be on disk, even if
-    /// a later sync succeeds.</summary>
+    /// <summary>
+    /// Makes all written bytes and the file's length durable (<c>fdatasync</c>). An error is final: earlier writes may
+    /// or may not be on disk, even if a later sync succeeds.
+    /// </summary>
     void DataSync();
 }

@@ -29,7 +29,10 @@ public readonly record struct Inode(FileId Id, int Type)
     private static Inode? Find(int directory, string path, int flags)
     {
         const int TypeMask = 0xF000;
-        if (!OperatingSystem.IsLinux() || Libc.StatX(directory, path, flags, Libc.TypeInodeAndSize, out StatXResult result) != 0)
+        if (
+            !OperatingSystem.IsLinux()
+            || Libc.StatX(directory, path, flags, Libc.TypeInodeAndSize, out StatXResult result) != 0
+        )
         {
             return null;
         }

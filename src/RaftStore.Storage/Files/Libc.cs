@@ -2,8 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>System calls for the log. The base class library lacks flock and directory fsync, and ignores fdatasync errors. The constants have their Linux
-/// values, which are the same on x64 and Arm64.</summary>
+/// <summary>
+/// System calls for the log. The base class library lacks flock and directory fsync, and ignores fdatasync errors. The
+/// constants have their Linux values, which are the same on x64 and Arm64.
+/// </summary>
 internal static partial class Libc
 {
     internal const int ReadOnly = 0;
@@ -20,7 +22,10 @@ internal static partial class Libc
     /// <summary>AT_FDCWD: relative paths start at the current directory.</summary>
     internal const int CurrentDirectory = -100;
 
-    /// <summary>STATX_TYPE, STATX_INO and STATX_SIZE. Asking for a file's times would make newer kernels store them more precisely at its next write.</summary>
+    /// <summary>
+    /// STATX_TYPE, STATX_INO and STATX_SIZE. Asking for a file's times would make newer kernels store them more
+    /// precisely at its next write.
+    /// </summary>
     internal const uint TypeInodeAndSize = 0x301;
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
@@ -62,7 +67,9 @@ internal static partial class Libc
     [LibraryImport("libc", EntryPoint = "access", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Access(string path, int mode);
 
-    /// <summary>Unlike <c>stat</c>, <c>statx</c> returns a structure with the same layout on every architecture.</summary>
+    /// <summary>
+    /// Unlike <c>stat</c>, <c>statx</c> returns a structure with the same layout on every architecture.
+    /// </summary>
     [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int StatX(int directory, string path, int flags, uint mask, out StatXResult result);
 
@@ -70,12 +77,12 @@ internal static partial class Libc
     internal static partial string? RealPath(string path, nint buffer);
 
     /// <summary>Builds the exception for the call that just failed on this thread.</summary>
-    internal static StorageIoException Failure(string operation, string path, long offsetBytes = -1)
-        => Failure(Marshal.GetLastPInvokeError(), operation, path, offsetBytes);
+    internal static StorageIoException Failure(string operation, string path, long offsetBytes = -1) =>
+        Failure(Marshal.GetLastPInvokeError(), operation, path, offsetBytes);
 
     /// <summary>Builds the exception for a call that failed with <paramref name="errno"/>.</summary>
-    internal static StorageIoException Failure(int errno, string operation, string path, long offsetBytes)
-        => new(operation, path, offsetBytes, errno, Marshal.GetPInvokeErrorMessage(errno));
+    internal static StorageIoException Failure(int errno, string operation, string path, long offsetBytes) =>
+        new(operation, path, offsetBytes, errno, Marshal.GetPInvokeErrorMessage(errno));
 
     /// <summary>True if this thread's last call was interrupted by a signal (EINTR), and must be retried.</summary>
     internal static bool WasInterrupted() => Marshal.GetLastPInvokeError() == Errno.Interrupted;

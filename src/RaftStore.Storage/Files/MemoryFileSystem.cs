@@ -1,38 +1,57 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>A file system in memory, for tests. <b>Not for production:</b> its files last only as long as this object. This file system keeps every write,
-/// synced or not. A file holds less than 2 GiB. Thread-safe.</summary>
+/// <summary>
+/// A file system in memory, for tests. <b>Not for production:</b> its files last only as long as this object. This file
+/// system keeps every write, synced or not. A file holds less than 2 GiB. Thread-safe.
+/// </summary>
 public sealed class MemoryFileSystem : IFileSystem
 {
     private readonly Lock _gate = new();
 
     /// <summary>Files and directories by path. The value is null for a directory.</summary>
-    private readonly SortedDictionary<string, FileContent?> _entries = new(StringComparer.Ordinal) { [""] = null, ["."] = null };
+    private readonly SortedDictionary<string, FileContent?> _entries = new(StringComparer.Ordinal)
+    {
+        [""] = null,
+        ["."] = null,
+    };
     private readonly HashSet<FileContent> _locked = [];
     private ulong _lastInode;
 
-    /// <summary>Maximum bytes of all files together. A write beyond this limit fails as on a full disk. Unlimited by default.</summary>
+    /// <summary>
+    /// Maximum bytes of all files together. A write beyond this limit fails as on a full disk. Unlimited by default.
+    /// </summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
 
-    /// <summary>Called with the path before each sync of a file. The callback may block to simulate a slow disk, or throw a <see cref="StorageIoException"/> to
-    /// simulate a disk failure.</summary>
+    /// <summary>
+    /// Called with the path before each sync of a file. The callback may block to simulate a slow disk, or throw a
+    /// <see cref="StorageIoException"/> to simulate a disk failure.
+    /// </summary>
     public Action<string>? BeforeSync { get; set; }
 
     /// <summary>Bytes of all files together.</summary>
     public long UsedBytes => Locked(() => _entries.Values.Sum(content => content?.Length ?? 0));
 
     /// <summary>The paths of all files, in ordinal order.</summary>
-    public IReadOnlyList<string> Paths => Locked(() => _entries.Where(entry => entry.Value is not null).Select(entry => entry.Key).ToArray());
+    public IReadOnlyList<string> Paths =>
+        Locked(() => _entries.Where(entry => entry.Value is not null).Select(entry => entry.Key).ToArray());
 
     /// <inheritdoc/>
     public IFile Open(string path, FileOpenMode mode) =>
-        Locked(() => new MemoryFile(this, path, mode == FileOpenMode.CreateNew ? Create(path) : ContentOf("open", path), mode != FileOpenMode.Read));
+        Locked(() =>
+            new MemoryFile(
+                this,
+                path,
+                mode == FileOpenMode.CreateNew ? Create(path) : ContentOf("open", path),
+                mode != FileOpenMode.Read
+            )
+        );
 
     /// <inheritdoc/>
     public bool FileExists(string path) => Locked(() => _entries.GetValueOrDefault(KeyOf(path)) is not null);
 
     /// <inheritdoc/>
-    public bool DirectoryExists(string path) => Locked(() => _entries.TryGetValue(KeyOf(path), out FileContent? content) && content is null);
+    public bool DirectoryExists(string path) =>
+        Locked(() => _entries.TryGetValue(KeyOf(path), out FileContent? content) && content is null);
 
     /// <inheritdoc/>
     public FileStatus? Stat(string path)
@@ -85,7 +104,8 @@ public sealed class MemoryFileSystem : IFileSystem
     }
 
     /// <inheritdoc/>
-    public void Delete(string path) => Require(Locked(() => FileExists(path) && _entries.Remove(KeyOf(path))), "unlink", path, Errno.NoEntry);
+    public void Delete(string path) =>
+        Require(Locked(() => FileExists(path) && _entries.Remove(KeyOf(path))), "unlink", path, Errno.NoEntry);
 
     /// <inheritdoc/>
     public void DeleteDirectory(string path)
@@ -98,17 +118,22 @@ public sealed class MemoryFileSystem : IFileSystem
     }
 
     /// <inheritdoc/>
-    public void SyncDirectory(string directory) => Require(DirectoryExists(directory), "open", directory, Errno.NoEntry);
+    public void SyncDirectory(string directory) =>
+        Require(DirectoryExists(directory), "open", directory, Errno.NoEntry);
 
     /// <inheritdoc/>
-    public long FreeBytes(string directory) => CapacityBytes == long.MaxValue ? long.MaxValue / 2 : Math.Max(0, CapacityBytes - UsedBytes);
+    public long FreeBytes(string directory) =>
+        CapacityBytes == long.MaxValue ? long.MaxValue / 2 : Math.Max(0, CapacityBytes - UsedBytes);
 
     /// <inheritdoc/>
-    public IDisposable? TryLock(string path) => Locked(() =>
-    {
-        FileContent content = FileExists(path) ? ContentOf("open", path) : Create(path);
-        return _locked.Add(content) ? new MemoryFile(this, path, content, isWritable: false, holdsLock: true) : null;
-    });
+    public IDisposable? TryLock(string path) =>
+        Locked(() =>
+        {
+            FileContent content = FileExists(path) ? ContentOf("open", path) : Create(path);
+            return _locked.Add(content)
+                ? new MemoryFile(this, path, content, isWritable: false, holdsLock: true)
+                : null;
+        });
 
     private static string KeyOf(string path) => path.Replace(Path.DirectorySeparatorChar, '/').TrimEnd('/');
 
@@ -118,14 +143,20 @@ public sealed class MemoryFileSystem : IFileSystem
     {
         if (!condition)
         {
-            throw new StorageIoException(operation, path, offsetBytes, errno, errno switch
-            {
-                Errno.NoEntry => "No such file or directory",
-                Errno.AlreadyExists => "File exists",
-                Errno.NotEmpty => "Directory not empty",
-                Errno.NoSpace => "No space left on device",
-                _ => "Permission denied",
-            });
+            throw new StorageIoException(
+                operation,
+                path,
+                offsetBytes,
+                errno,
+                errno switch
+                {
+                    Errno.NoEntry => "No such file or directory",
+                    Errno.AlreadyExists => "File exists",
+                    Errno.NotEmpty => "Directory not empty",
+                    Errno.NoSpace => "No space left on device",
+                    _ => "Permission denied",
+                }
+            );
         }
     }
 
@@ -150,16 +181,24 @@ public sealed class MemoryFileSystem : IFileSystem
         return _entries[KeyOf(path)]!;
     }
 
-    private string[] Below(string directory) => [.. _entries.Keys.Where(key => key.StartsWith(directory + "/", StringComparison.Ordinal))];
+    private string[] Below(string directory) =>
+        [.. _entries.Keys.Where(key => key.StartsWith(directory + "/", StringComparison.Ordinal))];
 
-    private string[] List(string directory, Func<string, bool> isWanted) => Locked(() =>
-    {
-        Require(DirectoryExists(directory), "readdir", directory, Errno.NoEntry);
-        string parent = KeyOf(directory);
-        return Below(parent).Where(key => ParentOf(key) == parent && isWanted(key)).Select(key => key[(parent.Length + 1)..]).ToArray();
-    });
+    private string[] List(string directory, Func<string, bool> isWanted) =>
+        Locked(() =>
+        {
+            Require(DirectoryExists(directory), "readdir", directory, Errno.NoEntry);
+            string parent = KeyOf(directory);
+            return Below(parent)
+                .Where(key => ParentOf(key) == parent && isWanted(key))
+                .Select(key => key[(parent.Length + 1)..])
+                .ToArray();
+        });
 
-    /// <summary>The bytes of a file. Trailing zeros take no memory, so a preallocated log segment costs only what is written to it.</summary>
+    /// <summary>
+    /// The bytes of a file. Trailing zeros take no memory, so a preallocated log segment costs only what is written to
+    /// it.
+    /// </summary>
     private sealed class FileContent
     {
         private byte[] _start = [];
@@ -191,10 +230,18 @@ public sealed class MemoryFileSystem : IFileSystem
         }
 
         private Span<byte> Stored(long offsetBytes, int count) =>
-            offsetBytes < _start.Length ? _start.AsSpan((int)offsetBytes, (int)Math.Min(count, _start.Length - offsetBytes)) : default;
+            offsetBytes < _start.Length
+                ? _start.AsSpan((int)offsetBytes, (int)Math.Min(count, _start.Length - offsetBytes))
+                : default;
     }
 
-    private sealed class MemoryFile(MemoryFileSystem files, string path, FileContent content, bool isWritable, bool holdsLock = false) : IFile
+    private sealed class MemoryFile(
+        MemoryFileSystem files,
+        string path,
+        FileContent content,
+        bool isWritable,
+        bool holdsLock = false
+    ) : IFile
     {
         private bool _isDisposed;
 
@@ -216,7 +263,13 @@ public sealed class MemoryFileSystem : IFileSystem
             {
                 long growthBytes = offsetBytes + source.Length - Content.Length;
                 Require(isWritable, "pwrite", path, Errno.AccessDenied, offsetBytes);
-                Require(growthBytes <= 0 || growthBytes <= files.FreeBytes(path), "pwrite", path, Errno.NoSpace, offsetBytes);
+                Require(
+                    growthBytes <= 0 || growthBytes <= files.FreeBytes(path),
+                    "pwrite",
+                    path,
+                    Errno.NoSpace,
+                    offsetBytes
+                );
                 Content.Write(offsetBytes, source);
             }
         }

@@ -1,12 +1,16 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Writes a file of any size sequentially, and syncs it periodically. A single sync at the end could keep a slow disk busy for minutes, and the log's
-/// own syncs would wait behind it.</summary>
+/// <summary>
+/// Writes a file of any size sequentially, and syncs it periodically. A single sync at the end could keep a slow disk
+/// busy for minutes, and the log's own syncs would wait behind it.
+/// </summary>
 /// <param name="file">The file to write. The writer takes ownership of the file.</param>
 internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
 {
-    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this many bytes in 20 ms. Syncing more often would halve the throughput of a
-    /// spinning disk.</summary>
+    /// <summary>
+    /// Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this many bytes in 20 ms. Syncing more often would
+    /// halve the throughput of a spinning disk.
+    /// </summary>
     internal const int MaxUnsyncedBytes = 2 << 20;
 
     private long _syncedBytes;
@@ -15,7 +19,9 @@ internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
     internal long WrittenBytes { get; private set; }
 
     /// <summary>Writes the next bytes.</summary>
-    /// <exception cref="StorageIoException">It is unknown how much of the file is on disk. The caller must discard the file.</exception>
+    /// <exception cref="StorageIoException">
+    /// It is unknown how much of the file is on disk. The caller must discard the file.
+    /// </exception>
     internal void Append(ReadOnlySpan<byte> bytes)
     {
         while (!bytes.IsEmpty)
@@ -31,8 +37,10 @@ internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
         }
     }
 
-    /// <summary>Rewrites the next part of the file's existing data, so that a sync makes it durable. Pages written by an earlier process may be marked clean
-    /// even though they never reached the disk.</summary>
+    /// <summary>
+    /// Rewrites the next part of the file's existing data, so that a sync makes it durable. Pages written by an earlier
+    /// process may be marked clean even though they never reached the disk.
+    /// </summary>
     /// <param name="leftBytes">The offset at which the file's existing data ends.</param>
     internal void RewriteExisting(long leftBytes)
     {

@@ -15,7 +15,13 @@ internal sealed class PortableAppendFile : IAppendFile
             return;
         }
 
-        FileStreamOptions options = new() { Mode = FileMode.Append, Access = FileAccess.Write, Share = FileShare.ReadWrite | FileShare.Delete, BufferSize = 0 };
+        FileStreamOptions options = new()
+        {
+            Mode = FileMode.Append,
+            Access = FileAccess.Write,
+            Share = FileShare.ReadWrite | FileShare.Delete,
+            BufferSize = 0,
+        };
         if (!OperatingSystem.IsWindows())
         {
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -24,7 +30,8 @@ internal sealed class PortableAppendFile : IAppendFile
         _stream = new FileStream(path, options);
     }
 
-    public bool IsAtPath => !_stream.CanSeek || (new FileInfo(_path) is { Exists: true } file && file.Length == _stream.Position);
+    public bool IsAtPath =>
+        !_stream.CanSeek || (new FileInfo(_path) is { Exists: true } file && file.Length == _stream.Position);
 
     public long LengthBytes => _stream.CanSeek ? _stream.Length : 0;
 

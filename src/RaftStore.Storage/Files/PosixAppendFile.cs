@@ -2,18 +2,23 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>Makes system calls directly, because <see cref="FileMode.Append"/> does not set <c>O_APPEND</c>: it goes on writing at its own position after
-/// another program has truncated the file. Also, the console's stream hides a broken pipe.</summary>
+/// <summary>
+/// Makes system calls directly, because <see cref="FileMode.Append"/> does not set <c>O_APPEND</c>: it goes on writing
+/// at its own position after another program has truncated the file. Also, the console's stream hides a broken pipe.
+/// </summary>
 internal sealed partial class PosixAppendFile : IAppendFile
 {
     private const int WriteOnly = 1;
     private const int AtEnd = 0x400;
     private const int NonBlocking = 0x800;
     private const uint OwnerOnly = 0x180; // 0600
-    private const int NoReader = 6;       // ENXIO
-    private const int BrokenPipe = 32;    // EPIPE
+    private const int NoReader = 6; // ENXIO
+    private const int BrokenPipe = 32; // EPIPE
 
-    /// <summary>A disk with less room counts as full. The last block of a file may still take a few lines when the disk has no others.</summary>
+    /// <summary>
+    /// A disk with less room counts as full. The last block of a file may still take a few lines when the disk has no
+    /// others.
+    /// </summary>
     private const long MinFreeBytes = 64 << 10;
 
     private readonly string _path;
@@ -49,7 +54,8 @@ internal sealed partial class PosixAppendFile : IAppendFile
 
     public bool IsAtPath => _isStandardStream || Inode.At(_path) == _inode;
 
-    public long LengthBytes => _inode is { IsRegular: true } && !_isStandardStream ? Libc.LSeek(_descriptor, 0, Libc.SeekEnd) : 0;
+    public long LengthBytes =>
+        _inode is { IsRegular: true } && !_isStandardStream ? Libc.LSeek(_descriptor, 0, Libc.SeekEnd) : 0;
 
     public void Append(ReadOnlySpan<byte> lines)
     {
@@ -59,7 +65,8 @@ internal sealed partial class PosixAppendFile : IAppendFile
             return;
         }
 
-        // The console's writers hold this lock for a whole message, so a message and these lines never end up inside each other.
+        // The console's writers hold this lock for a whole message, so a message and these lines never end up inside
+        // each other.
 #pragma warning disable CA2002 // The lock is shared on purpose.
         lock (Console.Out)
 #pragma warning restore CA2002
@@ -134,7 +141,10 @@ internal sealed partial class PosixAppendFile : IAppendFile
         }
     }
 
-    /// <summary>The free space is only a hint, because root may use reserved blocks. Allocating decides, but it changes the file's time.</summary>
+    /// <summary>
+    /// The free space is only a hint, because root may use reserved blocks. Allocating decides, but it changes the
+    /// file's time.
+    /// </summary>
     private void CheckSpace()
     {
         const int KeepSize = 1;
@@ -144,7 +154,10 @@ internal sealed partial class PosixAppendFile : IAppendFile
         }
 
         long endBytes = Libc.LSeek(_descriptor, 0, Libc.SeekEnd);
-        if (Allocate(_descriptor, KeepSize, endBytes, MinFreeBytes) != 0 && Marshal.GetLastPInvokeError() == Errno.NoSpace)
+        if (
+            Allocate(_descriptor, KeepSize, endBytes, MinFreeBytes) != 0
+            && Marshal.GetLastPInvokeError() == Errno.NoSpace
+        )
         {
             throw Failure(Errno.NoSpace);
         }
@@ -155,7 +168,12 @@ internal sealed partial class PosixAppendFile : IAppendFile
     {
         const short Writable = 0x4;
         const short ErrorOrHangUp = 0x8 | 0x10;
-        PollRequest request = new() { Descriptor = _descriptor, Wanted = Writable, Found = 0 };
+        PollRequest request = new()
+        {
+            Descriptor = _descriptor,
+            Wanted = Writable,
+            Found = 0,
+        };
         return Poll(ref request, 1, timeoutMs) > 0 && (request.Found & ErrorOrHangUp) != 0;
     }
 

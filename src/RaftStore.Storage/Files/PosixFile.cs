@@ -81,8 +81,8 @@ internal sealed class PosixFile(string path, int descriptor) : IFile
         int descriptor = Descriptor;
         while (Libc.FDataSync(descriptor) != 0)
         {
-            // Retry only if a signal interrupted the call. After a real sync failure, the kernel may mark the unwritten pages as clean, so a retry could
-            // falsely report success.
+            // Retry only if a signal interrupted the call. After a real sync failure, the kernel may mark the unwritten
+            // pages as clean, so a retry could falsely report success.
             if (!Libc.WasInterrupted())
             {
                 throw Libc.Failure("fdatasync", path);
@@ -90,7 +90,9 @@ internal sealed class PosixFile(string path, int descriptor) : IFile
         }
     }
 
-    /// <summary>Takes the lock. The operating system releases the lock when this descriptor is closed or the process ends.</summary>
+    /// <summary>
+    /// Takes the lock. The operating system releases the lock when this descriptor is closed or the process ends.
+    /// </summary>
     internal bool TryLock(out int errno)
     {
         bool locked = Libc.FLock(Descriptor, Libc.LockExclusive | Libc.LockNonBlocking) == 0;
@@ -103,7 +105,8 @@ internal sealed class PosixFile(string path, int descriptor) : IFile
     {
         if (_descriptor >= 0)
         {
-            // Ignore errors from close. All data that must be durable is already synced, and Linux releases the descriptor even if close fails.
+            // Ignore errors from close. All data that must be durable is already synced, and Linux releases the
+            // descriptor even if close fails.
             _ = Libc.Close(_descriptor);
             _descriptor = -1;
         }

@@ -2,11 +2,13 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>The file system for Linux. This class makes system calls directly, because the base class library ignores fsync errors and cannot sync a
-/// directory.</summary>
+/// <summary>
+/// The file system for Linux. This class makes system calls directly, because the base class library ignores fsync
+/// errors and cannot sync a directory.
+/// </summary>
 public sealed class PosixFileSystem : IFileSystem
 {
-    private const uint FileMode = 0x180;      // 0600
+    private const uint FileMode = 0x180; // 0600
     private const uint DirectoryMode = 0x1C0; // 0700
 
     /// <summary>The maximum number of symbolic links to follow, the same as in Linux.</summary>
@@ -18,20 +20,24 @@ public sealed class PosixFileSystem : IFileSystem
     {
         if (!OperatingSystem.IsLinux())
         {
-            throw new PlatformNotSupportedException("PosixFileSystem needs Linux. On other systems, use PortableFileSystem.");
+            throw new PlatformNotSupportedException(
+                "PosixFileSystem needs Linux. On other systems, use PortableFileSystem."
+            );
         }
     }
 
     /// <inheritdoc/>
     public IFile Open(string path, FileOpenMode mode)
     {
-        int flags = Libc.CloseOnExec | mode switch
-        {
-            FileOpenMode.Read => Libc.ReadOnly,
-            FileOpenMode.ReadWrite => Libc.ReadWrite,
-            FileOpenMode.CreateNew => Libc.ReadWrite | Libc.Create | Libc.Exclusive,
-            _ => throw new ArgumentOutOfRangeException(nameof(mode), mode, "unknown file mode"),
-        };
+        int flags =
+            Libc.CloseOnExec
+            | mode switch
+            {
+                FileOpenMode.Read => Libc.ReadOnly,
+                FileOpenMode.ReadWrite => Libc.ReadWrite,
+                FileOpenMode.CreateNew => Libc.ReadWrite | Libc.Create | Libc.Exclusive,
+                _ => throw new ArgumentOutOfRangeException(nameof(mode), mode, "unknown file mode"),
+            };
         return new PosixFile(path, OpenDescriptor(path, flags));
     }
 
@@ -46,7 +52,9 @@ public sealed class PosixFileSystem : IFileSystem
     {
         if (Libc.StatX(Libc.CurrentDirectory, path, flags: 0, Libc.TypeInodeAndSize, out StatXResult result) != 0)
         {
-            return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory ? null : throw Libc.Failure("statx", path);
+            return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory
+                ? null
+                : throw Libc.Failure("statx", path);
         }
 
         return new FileStatus(new FileId(result.Device, result.Inode), result.SizeBytes);
@@ -204,8 +212,10 @@ public sealed class PosixFileSystem : IFileSystem
         }
     }
 
-    /// <summary>Only a "not found" error means that the path is missing. Permission and disk errors throw an exception, so that a caller never mistakes an
-    /// existing file for a missing one and recreates it.</summary>
+    /// <summary>
+    /// Only a "not found" error means that the path is missing. Permission and disk errors throw an exception, so that
+    /// a caller never mistakes an existing file for a missing one and recreates it.
+    /// </summary>
     private static bool Exists(string path)
     {
         if (Libc.Access(path, Libc.Exists) == 0)
@@ -213,7 +223,9 @@ public sealed class PosixFileSystem : IFileSystem
             return true;
         }
 
-        return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory ? false : throw Libc.Failure("access", path);
+        return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory
+            ? false
+            : throw Libc.Failure("access", path);
     }
 
     private static List<string> List(string directory, Func<string, string[]> entries)

@@ -4,7 +4,9 @@ namespace RaftStore.Storage.Files;
 public abstract class StorageException : Exception
 {
     /// <summary>Creates the exception for a file and an offset.</summary>
-    /// <param name="offsetBytes">The offset of the error, or -1 if the error applies to the whole file or directory.</param>
+    /// <param name="offsetBytes">
+    /// The offset of the error, or -1 if the error applies to the whole file or directory.
+    /// </param>
     protected StorageException(string path, long offsetBytes, string message, Exception? inner = null)
         : base(message, inner)
     {
@@ -19,14 +21,28 @@ public abstract class StorageException : Exception
     public long OffsetBytes { get; }
 }
 
-/// <summary>A file system operation failed. If the operation was a log write or a sync, the node stops (exit code 4).</summary>
+/// <summary>
+/// A file system operation failed. If the operation was a log write or a sync, the node stops (exit code 4).
+/// </summary>
 public sealed class StorageIoException : StorageException
 {
     /// <summary>Creates the exception for a failed operation and its errno.</summary>
-    public StorageIoException(string operation, string path, long offsetBytes, int errno, string reason, Exception? inner = null)
-        : base(path, offsetBytes, offsetBytes < 0
-            ? $"{operation} of {path} failed: {reason} (errno {errno})"
-            : $"{operation} of {path} at offset {offsetBytes} failed: {reason} (errno {errno})", inner)
+    public StorageIoException(
+        string operation,
+        string path,
+        long offsetBytes,
+        int errno,
+        string reason,
+        Exception? inner = null
+    )
+        : base(
+            path,
+            offsetBytes,
+            offsetBytes < 0
+                ? $"{operation} of {path} failed: {reason} (errno {errno})"
+                : $"{operation} of {path} at offset {offsetBytes} failed: {reason} (errno {errno})",
+            inner
+        )
     {
         Operation = operation;
         Errno = errno;
@@ -42,8 +58,10 @@ public sealed class StorageIoException : StorageException
     public bool IsDiskFull => Errno is Files.Errno.NoSpace or Files.Errno.QuotaExceeded;
 }
 
-/// <summary>The data directory cannot be used: it is damaged, belongs to another node or cluster, has a newer format, or is in use (exit code 3).
-/// Nothing in the data directory was changed.</summary>
+/// <summary>
+/// The data directory cannot be used: it is damaged, belongs to another node or cluster, has a newer format, or is in
+/// use (exit code 3). Nothing in the data directory was changed.
+/// </summary>
 public sealed class DataDirectoryException : StorageException
 {
     /// <summary>Creates the exception from a file, an offset and a reason.</summary>
@@ -54,17 +72,25 @@ public sealed class DataDirectoryException : StorageException
         Finding = reason;
     }
 
-    /// <summary>Creates the exception from a file, an offset, a description of the problem, and advice for the operator.</summary>
+    /// <summary>
+    /// Creates the exception from a file, an offset, a description of the problem, and advice for the operator.
+    /// </summary>
     public DataDirectoryException(string path, long offsetBytes, string finding, string advice)
         : this(path, offsetBytes, $"{finding}. {advice}")
     {
         Finding = finding;
     }
 
-    /// <summary>True if data in the log or in a snapshot is corrupt or missing. False if the data may be intact, as in a newer format.</summary>
+    /// <summary>
+    /// True if data in the log or in a snapshot is corrupt or missing. False if the data may be intact, as in a newer
+    /// format.
+    /// </summary>
     public bool IsDamage { get; init; }
 
-    /// <summary>True if the directory cannot be created, read or written, as before its volume is mounted. That may pass, so the exit code is 4.</summary>
+    /// <summary>
+    /// True if the directory cannot be created, read or written, as before its volume is mounted. That may pass, so the
+    /// exit code is 4.
+    /// </summary>
     public bool IsInaccessible { get; init; }
 
     /// <summary>True if the file is encrypted with a key that was not given.</summary>
@@ -73,14 +99,21 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 
-    /// <summary>A description of the problem, without the advice for the operator. Use this text for files outside a data directory, such as backups.</summary>
+    /// <summary>
+    /// A description of the problem, without the advice for the operator. Use this text for files outside a data
+    /// directory, such as backups.
+    /// </summary>
     public string Finding { get; }
 
-    /// <summary>The file, the offset and the problem, without advice about startup. Use this text for errors on a running node.</summary>
+    /// <summary>
+    /// The file, the offset and the problem, without advice about startup. Use this text for errors on a running node.
+    /// </summary>
     public string Diagnosis => OffsetBytes < 0 ? $"{Path}: {Finding}" : $"{Path}, offset {OffsetBytes}: {Finding}";
 }
 
-/// <summary>Error numbers, as Linux defines them. Every <c>IFileSystem</c> implementation reports these numbers.</summary>
+/// <summary>
+/// Error numbers, as Linux defines them. Every <c>IFileSystem</c> implementation reports these numbers.
+/// </summary>
 internal static class Errno
 {
     internal const int NotPermitted = 1;

@@ -4,8 +4,10 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Snapshots;
 
 /// <summary>A snapshot file inside a file that etcd's client has saved. It holds what etcd's database lacks.</summary>
-/// <remarks>The snapshot and the final SHA-256 hash each begin at a multiple of 512 bytes. etcd's client uses the alignment to check that the file is complete.
-/// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all preceding bytes</code></remarks>
+/// <remarks>The snapshot and the final SHA-256 hash each begin at a multiple of 512 bytes. etcd's client uses the
+/// alignment to check that the file is complete.
+/// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of
+/// all preceding bytes</code></remarks>
 public static class EmbeddedSnapshot
 {
     /// <summary>The magic number of etcd's database, at offset 16.</summary>
@@ -33,7 +35,9 @@ public static class EmbeddedSnapshot
         return HasHash(file) && Find(file).Start > 0;
     }
 
-    /// <summary>True if the file's length shows that it ends with a SHA-256. etcd's tools decide in the same way.</summary>
+    /// <summary>
+    /// True if the file's length shows that it ends with a SHA-256. etcd's tools decide in the same way.
+    /// </summary>
     internal static bool HasHash(IReadableFile file) => file.LengthBytes % UnitBytes == SnapshotFormat.HashBytes;
 
     /// <summary>True if the file ends with the SHA-256 of the rest.</summary>
@@ -53,12 +57,18 @@ public static class EmbeddedSnapshot
         return piece.AsSpan(0, file.Read(hashAt, piece)).SequenceEqual(hash.GetHashAndReset());
     }
 
-    /// <summary>Finds the snapshot's byte range in a file. The range is the whole file, except in a backup from <c>etcdctl snapshot save</c>.</summary>
+    /// <summary>
+    /// Finds the snapshot's byte range in a file. The range is the whole file, except in a backup from
+    /// <c>etcdctl snapshot save</c>.
+    /// </summary>
     internal static (long Start, long End) Find(IReadableFile file)
     {
         Span<byte> end = stackalloc byte[EndBytes];
         long endAt = file.LengthBytes - SnapshotFormat.HashBytes - EndBytes;
-        bool isPadded = endAt >= 0 && file.Read(endAt, end) == EndBytes && BinaryPrimitives.ReadUInt64LittleEndian(end[sizeof(long)..]) == Magic;
+        bool isPadded =
+            endAt >= 0
+            && file.Read(endAt, end) == EndBytes
+            && BinaryPrimitives.ReadUInt64LittleEndian(end[sizeof(long)..]) == Magic;
         long length = BinaryPrimitives.ReadInt64LittleEndian(end);
         if (!isPadded || length < 0 || length > endAt)
         {

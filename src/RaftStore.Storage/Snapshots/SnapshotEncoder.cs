@@ -7,17 +7,25 @@ namespace RaftStore.Storage.Snapshots;
 /// <summary>Receives the next bytes of a snapshot file, in order.</summary>
 public delegate void SnapshotSink(ReadOnlySpan<byte> bytes);
 
-/// <summary>Wraps a snapshot's content in the file's header, blocks and trailer. The output can be written to a file or streamed to a client. Not
-/// thread-safe.</summary>
+/// <summary>
+/// Wraps a snapshot's content in the file's header, blocks and trailer. The output can be written to a file or streamed
+/// to a client. Not thread-safe.
+/// </summary>
 public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
 {
-    /// <summary>The initial buffer size; the buffer doubles until it holds a block. Snapshots of a new cluster are usually small.</summary>
+    /// <summary>
+    /// The initial buffer size; the buffer doubles until it holds a block. Snapshots of a new cluster are usually
+    /// small.
+    /// </summary>
     private const int InitialBufferBytes = 16 << 10;
 
     private readonly SnapshotSink _sink;
     private readonly IncrementalHash? _hash;
 
-    /// <summary>The unfinished block. The buffer begins with space for the block header, so header and content are written together.</summary>
+    /// <summary>
+    /// The unfinished block. The buffer begins with space for the block header, so header and content are written
+    /// together.
+    /// </summary>
     private byte[] _buffer = new byte[SnapshotFormat.BlockHeaderBytes + InitialBufferBytes];
     private int _count;
     private uint _chain;
@@ -45,7 +53,10 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     public void Advance(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(count, _buffer.Length - SnapshotFormat.BlockHeaderBytes - _count);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(
+            count,
+            _buffer.Length - SnapshotFormat.BlockHeaderBytes - _count
+        );
         _count += count;
         while (_count >= SnapshotFormat.MaxBlockBytes)
         {

@@ -6,8 +6,10 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Snapshots;
 
 /// <summary>Reads a snapshot's content from start to end. Not thread-safe.</summary>
-/// <remarks>Checksums cover every byte of the file. The SHA-256 is checked only in a backup. A node checks its own snapshots against their state hash, which
-/// covers the same content and is many times faster (ADR 45).</remarks>
+/// <remarks>
+/// Checksums cover every byte of the file. The SHA-256 is checked only in a backup. A node checks its own snapshots
+/// against their state hash, which covers the same content and is many times faster (ADR 45).
+/// </remarks>
 public sealed class SnapshotFileReader : IDisposable
 {
     private readonly IReadableFile _file;
@@ -15,7 +17,9 @@ public sealed class SnapshotFileReader : IDisposable
     private readonly Action? _onClose;
     private readonly Action? _onVerified;
     private readonly IncrementalHash? _hash;
-    private readonly byte[] _block = ArrayPool<byte>.Shared.Rent(SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes);
+    private readonly byte[] _block = ArrayPool<byte>.Shared.Rent(
+        SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes
+    );
     private readonly long _trailerStart;
     private readonly long _headerEnd;
     private long _offset;
@@ -26,10 +30,18 @@ public sealed class SnapshotFileReader : IDisposable
     /// <summary>Checks the header and the trailer.</summary>
     /// <param name="file">The reader takes ownership of the file, even if the constructor throws.</param>
     /// <param name="path">The file's path, for messages.</param>
-    /// <param name="cluster">The cluster that the snapshot must belong to; null for a backup, which may belong to any.</param>
+    /// <param name="cluster">
+    /// The cluster that the snapshot must belong to; null for a backup, which may belong to any.
+    /// </param>
     /// <param name="onClose">Called once, when the file is closed.</param>
     /// <param name="onVerified">Called after the whole file has been read and its checksums match.</param>
-    internal SnapshotFileReader(IReadableFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null)
+    internal SnapshotFileReader(
+        IReadableFile file,
+        string path,
+        ClusterId? cluster,
+        Action? onClose = null,
+        Action? onVerified = null
+    )
     {
         _hash = cluster is null ? IncrementalHash.CreateHash(HashAlgorithmName.SHA256) : null;
         _file = file;
@@ -39,7 +51,15 @@ public sealed class SnapshotFileReader : IDisposable
         try
         {
             (long start, long end) = EmbeddedSnapshot.Find(file);
-            Metadata = SnapshotFormat.ReadHeader(file, start, path, cluster, out ClusterId found, out int headerBytes, out _chain);
+            Metadata = SnapshotFormat.ReadHeader(
+                file,
+                start,
+                path,
+                cluster,
+                out ClusterId found,
+                out int headerBytes,
+                out _chain
+            );
             Cluster = found;
             _offset = _headerEnd = start + headerBytes;
             _trailerStart = end - SnapshotFormat.TrailerBytes;
@@ -66,9 +86,13 @@ public sealed class SnapshotFileReader : IDisposable
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static SnapshotFileReader OpenBackup(IReadableFile file, string path) => new(file, path, cluster: null);
 
-    /// <summary>Reads and verifies the next block of content. At the end, verifies the file's trailer and returns an empty block. The returned memory is
-    /// valid until the next call of any method.</summary>
-    /// <exception cref="DataDirectoryException">The file is damaged; the message gives its name and the offset.</exception>
+    /// <summary>
+    /// Reads and verifies the next block of content. At the end, verifies the file's trailer and returns an empty
+    /// block. The returned memory is valid until the next call of any method.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">
+    /// The file is damaged; the message gives its name and the offset.
+    /// </exception>
     public ReadOnlyMemory<byte> ReadBlock()
     {
         ObjectDisposedException.ThrowIf(_closed, this);
@@ -80,7 +104,10 @@ public sealed class SnapshotFileReader : IDisposable
 
         Span<byte> head = _block.AsSpan(0, SnapshotFormat.BlockHeaderBytes);
         uint length = _file.Read(_offset, head) == head.Length ? BinaryPrimitives.ReadUInt32LittleEndian(head) : 0;
-        if (length is 0 or > SnapshotFormat.MaxBlockBytes || length > _trailerStart - _offset - SnapshotFormat.BlockHeaderBytes)
+        if (
+            length is 0 or > SnapshotFormat.MaxBlockBytes
+            || length > _trailerStart - _offset - SnapshotFormat.BlockHeaderBytes
+        )
         {
             throw SnapshotFormat.Damaged(_path, _offset, $"block {_blocks} claims {length} bytes");
         }
@@ -115,7 +142,7 @@ public sealed class SnapshotFileReader : IDisposable
 
     private void HashHeader(long start, int headerBytes)
     {
-        for (int done = 0; _hash is not null && done < headerBytes;)
+        for (int done = 0; _hash is not null && done < headerBytes; )
         {
             int count = _file.Read(start + done, _block.AsSpan(0, Math.Min(_block.Length, headerBytes - done)));
             if (count == 0)
@@ -131,14 +158,29 @@ public sealed class SnapshotFileReader : IDisposable
     private void CheckEnd()
     {
         Span<byte> expectedHash = stackalloc byte[SnapshotFormat.HashBytes];
-        (long expectedBlocks, _) = SnapshotFormat.ReadTrailer(_file, _trailerStart + SnapshotFormat.TrailerBytes, _path, _headerEnd, expectedHash);
+        (long expectedBlocks, _) = SnapshotFormat.ReadTrailer(
+            _file,
+            _trailerStart + SnapshotFormat.TrailerBytes,
+            _path,
+            _headerEnd,
+            expectedHash
+        );
         if (_blocks != expectedBlocks)
         {
-            throw SnapshotFormat.Damaged(_path, _trailerStart + 8, $"it has {_blocks} blocks, but claims {expectedBlocks}");
+            throw SnapshotFormat.Damaged(
+                _path,
+                _trailerStart + 8,
+                $"it has {_blocks} blocks, but claims {expectedBlocks}"
+            );
         }
 
-        // A node's own snapshot may have no SHA-256, and can still be restored like a backup. The trailer's CRC shows that the zeros are not damage.
-        if (_hash is not null && expectedHash.ContainsAnyExcept((byte)0) && !expectedHash.SequenceEqual(_hash.GetCurrentHash()))
+        // A node's own snapshot may have no SHA-256, and can still be restored like a backup. The trailer's CRC shows
+        // that the zeros are not damage.
+        if (
+            _hash is not null
+            && expectedHash.ContainsAnyExcept((byte)0)
+            && !expectedHash.SequenceEqual(_hash.GetCurrentHash())
+        )
         {
             throw SnapshotFormat.Damaged(_path, _trailerStart + 24, "the checksum of the whole file does not match");
         }

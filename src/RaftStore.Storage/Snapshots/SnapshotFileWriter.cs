@@ -13,7 +13,14 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
     private readonly SnapshotEncoder _encoder;
     private PeriodicSyncWriter? _file;
 
-    internal SnapshotFileWriter(SnapshotStore store, IFile file, string temporaryName, ClusterId cluster, SnapshotMetadata metadata, bool hasSha256)
+    internal SnapshotFileWriter(
+        SnapshotStore store,
+        IFile file,
+        string temporaryName,
+        ClusterId cluster,
+        SnapshotMetadata metadata,
+        bool hasSha256
+    )
     {
         _store = store;
         _file = new PeriodicSyncWriter(file);
@@ -38,7 +45,9 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
 
     /// <summary>Completes the file with its checksum, and makes it durable under its final name.</summary>
     /// <returns>The new snapshot, or an existing snapshot with the same last entry.</returns>
-    /// <exception cref="StorageIoException">The snapshot file could not be made durable, and was discarded. The caller may write a new snapshot.</exception>
+    /// <exception cref="StorageIoException">
+    /// The snapshot file could not be made durable, and was discarded. The caller may write a new snapshot.
+    /// </exception>
     public SnapshotFile Commit()
     {
         _encoder.Complete();

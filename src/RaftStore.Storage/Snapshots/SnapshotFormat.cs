@@ -55,12 +55,13 @@ internal static class SnapshotFormat
     private const int FixedHeaderBytes = 48;
     private const int ChecksumBytes = 4;
     private const ushort Format = 2;
-    internal const uint HeaderMagic = 0x4E535352;  // "RSSN"
+    internal const uint HeaderMagic = 0x4E535352; // "RSSN"
     private const uint TrailerMagic = 0x45535352; // "RSSE"
     private const string Suffix = ".snap";
 
     /// <summary>The file name of a snapshot. The names sort from oldest to newest in ordinal order.</summary>
-    internal static string NameOf(EntryId last) => string.Create(CultureInfo.InvariantCulture, $"{last.Index:x16}-{last.Term:x16}{Suffix}");
+    internal static string NameOf(EntryId last) =>
+        string.Create(CultureInfo.InvariantCulture, $"{last.Index:x16}-{last.Term:x16}{Suffix}");
 
     /// <summary>True for the names of complete snapshots.</summary>
     internal static bool IsSnapshotName(string name) => name.EndsWith(Suffix, StringComparison.Ordinal);
@@ -83,7 +84,10 @@ internal static class SnapshotFormat
         byte[] header = [.. target.WrittenSpan, 0, 0, 0, 0];
         Invariant.Check(header.Length <= MaxHeaderBytes, $"a snapshot header cannot have {header.Length} bytes");
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), (uint)header.Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(header.Length - ChecksumBytes), Crc32C.Compute(header.AsSpan(0, header.Length - ChecksumBytes)));
+        BinaryPrimitives.WriteUInt32LittleEndian(
+            header.AsSpan(header.Length - ChecksumBytes),
+            Crc32C.Compute(header.AsSpan(0, header.Length - ChecksumBytes))
+        );
         return header;
     }
 
@@ -92,9 +96,18 @@ internal static class SnapshotFormat
     /// <param name="cluster">The cluster that the snapshot belongs to.</param>
     /// <param name="headerBytes">The header's length.</param>
     /// <param name="headerCrc">The header's checksum, which seeds the checksum of the first block.</param>
-    /// <exception cref="DataDirectoryException">The header is damaged, belongs to another cluster, or has a newer format.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// The header is damaged, belongs to another cluster, or has a newer format.
+    /// </exception>
     internal static SnapshotMetadata ReadHeader(
-        IReadableFile file, long offset, string path, ClusterId? expected, out ClusterId cluster, out int headerBytes, out uint headerCrc)
+        IReadableFile file,
+        long offset,
+        string path,
+        ClusterId? expected,
+        out ClusterId cluster,
+        out int headerBytes,
+        out uint headerCrc
+    )
     {
         cluster = ClusterId.None;
         Span<byte> start = stackalloc byte[FixedHeaderBytes];
@@ -123,16 +136,22 @@ internal static class SnapshotFormat
         ushort format = BinaryPrimitives.ReadUInt16LittleEndian(start[4..]);
         if (format != Format)
         {
-            throw new DataDirectoryException(path, offset + 4,
-                $"the snapshot has format {format}, but this version reads only format {Format}. Start the version of RaftStore that wrote it, or a newer one");
+            throw new DataDirectoryException(
+                path,
+                offset + 4,
+                $"the snapshot has format {format}, but this version reads only format {Format}. Start the version of RaftStore that wrote it, or a newer one"
+            );
         }
 
         cluster = new ClusterId(BinaryPrimitives.ReadUInt64LittleEndian(start[16..]));
         if (expected is { } own && cluster != own)
         {
-            throw new DataDirectoryException(path, offset + 16,
+            throw new DataDirectoryException(
+                path,
+                offset + 16,
                 $"the snapshot belongs to cluster {cluster}, but this directory to cluster {own}: files of two nodes were mixed. Put back the ones that "
-                + $"belong here");
+                    + $"belong here"
+            );
         }
 
         return DecodeMetadata(path, offset, header, fileBytes);
@@ -150,16 +169,26 @@ internal static class SnapshotFormat
 
     /// <summary>Reads the trailer from the end of a file, and validates the trailer and the lengths in it.</summary>
     /// <param name="hash">A buffer that receives the SHA-256 hash stored in the trailer.</param>
-    /// <exception cref="DataDirectoryException">The trailer is damaged, or does not match the file's length.</exception>
-    internal static (long BlockCount, long ContentBytes) ReadTrailer(IReadableFile file, long end, string path, long headerEnd, Span<byte> hash)
+    /// <exception cref="DataDirectoryException">
+    /// The trailer is damaged, or does not match the file's length.
+    /// </exception>
+    internal static (long BlockCount, long ContentBytes) ReadTrailer(
+        IReadableFile file,
+        long end,
+        string path,
+        long headerEnd,
+        Span<byte> hash
+    )
     {
         long offset = end - TrailerBytes;
         Span<byte> trailer = stackalloc byte[TrailerBytes];
         bool isWhole = offset >= headerEnd && file.Read(offset, trailer) == TrailerBytes;
-        if (!isWhole
+        if (
+            !isWhole
             || BinaryPrimitives.ReadUInt32LittleEndian(trailer[4..]) != Crc32C.Compute(trailer[8..])
             || BinaryPrimitives.ReadUInt32LittleEndian(trailer[56..]) != TrailerMagic
-            || BinaryPrimitives.ReadUInt32LittleEndian(trailer) != 0)
+            || BinaryPrimitives.ReadUInt32LittleEndian(trailer) != 0
+        )
         {
             throw Damaged(path, Math.Max(0, offset), "it is incomplete: its end is missing");
         }
@@ -167,9 +196,18 @@ internal static class SnapshotFormat
         long blockCount = BinaryPrimitives.ReadInt64LittleEndian(trailer[8..]);
         long contentBytes = BinaryPrimitives.ReadInt64LittleEndian(trailer[16..]);
         long space = offset - headerEnd;
-        if (blockCount < 0 || contentBytes < blockCount || blockCount > space / BlockHeaderBytes || contentBytes != space - (blockCount * BlockHeaderBytes))
+        if (
+            blockCount < 0
+            || contentBytes < blockCount
+            || blockCount > space / BlockHeaderBytes
+            || contentBytes != space - (blockCount * BlockHeaderBytes)
+        )
         {
-            throw Damaged(path, offset + 8, $"its end claims {contentBytes} bytes in {blockCount} blocks, which does not match the file's length");
+            throw Damaged(
+                path,
+                offset + 8,
+                $"its end claims {contentBytes} bytes in {blockCount} blocks, which does not match the file's length"
+            );
         }
 
         trailer.Slice(24, HashBytes).CopyTo(hash);
@@ -184,20 +222,26 @@ internal static class SnapshotFormat
     }
 
     /// <summary>Builds the exception for a damaged file.</summary>
-    internal static DataDirectoryException Damaged(string path, long offsetBytes, string what)
-        => WalDirectory.Damage(path, offsetBytes, $"the snapshot is damaged: {what}");
+    internal static DataDirectoryException Damaged(string path, long offsetBytes, string what) =>
+        WalDirectory.Damage(path, offsetBytes, $"the snapshot is damaged: {what}");
 
     private static SnapshotMetadata DecodeMetadata(string path, long offset, ReadOnlySpan<byte> header, long fileBytes)
     {
-        EntryId last = new(BinaryPrimitives.ReadInt64LittleEndian(header[24..]), BinaryPrimitives.ReadInt64LittleEndian(header[32..]));
+        EntryId last = new(
+            BinaryPrimitives.ReadInt64LittleEndian(header[24..]),
+            BinaryPrimitives.ReadInt64LittleEndian(header[32..])
+        );
         long clusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(header[40..]);
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(header[12..]);
         ReadOnlySpan<byte> rest = header[FixedHeaderBytes..^ChecksumBytes];
         Configuration? configuration = length == rest.Length ? ConfigurationCodec.TryDecode(rest) : null;
         if (configuration is null || last.Index <= 0 || last.Term <= 0 || clusterTimeMs < 0)
         {
-            throw Damaged(path, offset + 24,
-                $"its header is invalid: entry {last}, cluster time {clusterTimeMs} ms and a configuration of {length} bytes");
+            throw Damaged(
+                path,
+                offset + 24,
+                $"its header is invalid: entry {last}, cluster time {clusterTimeMs} ms and a configuration of {length} bytes"
+            );
         }
 
         return new SnapshotMetadata(last, clusterTimeMs, configuration, fileBytes);

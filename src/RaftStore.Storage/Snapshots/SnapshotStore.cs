@@ -4,8 +4,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>The snapshots of a data directory. A file counts as a snapshot only under its final name. The file is written, verified and synced, then renamed,
-/// and then the directory is synced. Not thread-safe.</summary>
+/// <summary>
+/// The snapshots of a data directory. A file counts as a snapshot only under its final name. The file is written,
+/// verified and synced, then renamed, and then the directory is synced. Not thread-safe.
+/// </summary>
 public sealed class SnapshotStore
 {
     /// <summary>How many files stay open for sending: one for each follower in a five-node cluster.</summary>
@@ -29,9 +31,13 @@ public sealed class SnapshotStore
         _cluster = cluster;
     }
 
-    /// <summary>Opens or creates the directory, and removes unfinished files. A partly received snapshot is kept, so that its transfer can resume. Each
-    /// snapshot's header and trailer are checked now; its content is checked when it is read.</summary>
-    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not one of this cluster, or needs a missing key.</exception>
+    /// <summary>
+    /// Opens or creates the directory, and removes unfinished files. A partly received snapshot is kept, so that its
+    /// transfer can resume. Each snapshot's header and trailer are checked now; its content is checked when it is read.
+    /// </summary>
+    /// <exception cref="DataDirectoryException">
+    /// A file is named like a snapshot, but is not one of this cluster, or needs a missing key.
+    /// </exception>
     public static SnapshotStore Open(IFileSystem files, string directory, ClusterId cluster, DataKeys? keys = null)
     {
         SnapshotStore store = OpenReadOnly(files, directory, cluster, keys);
@@ -41,11 +47,23 @@ public sealed class SnapshotStore
 
     /// <summary>Opens an existing directory for reading only: nothing in it is removed or synced.</summary>
     /// <param name="skipsDamaged">True to leave out the files whose header or trailer is damaged.</param>
-    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not one of this cluster, or needs a missing key.</exception>
-    public static SnapshotStore OpenReadOnly(IFileSystem files, string directory, ClusterId cluster, DataKeys? keys = null, bool skipsDamaged = false)
+    /// <exception cref="DataDirectoryException">
+    /// A file is named like a snapshot, but is not one of this cluster, or needs a missing key.
+    /// </exception>
+    public static SnapshotStore OpenReadOnly(
+        IFileSystem files,
+        string directory,
+        ClusterId cluster,
+        DataKeys? keys = null,
+        bool skipsDamaged = false
+    )
     {
         SnapshotStore store = new(files, directory, cluster, keys ?? DataKeys.None);
-        foreach (string name in files.DirectoryExists(directory) ? files.ListFiles(directory).Where(SnapshotFormat.IsSnapshotName) : [])
+        foreach (
+            string name in files.DirectoryExists(directory)
+                ? files.ListFiles(directory).Where(SnapshotFormat.IsSnapshotName)
+                : []
+        )
         {
             try
             {
@@ -60,7 +78,9 @@ public sealed class SnapshotStore
         return store;
     }
 
-    /// <summary>Does what <see cref="OpenReadOnly"/> left out: creates the directory, removes unfinished files, and syncs.</summary>
+    /// <summary>
+    /// Does what <see cref="OpenReadOnly"/> left out: creates the directory, removes unfinished files, and syncs.
+    /// </summary>
     public void PrepareForWriting()
     {
         if (!_files.DirectoryExists(_directory))
@@ -72,7 +92,8 @@ public sealed class SnapshotStore
         bool canResume = _files.FileExists(received) && EncryptedFile.KeyOf(_files, received) == _keys.Current;
         DurableFiles.DeleteTemporaries(_files, _directory, kept: canResume ? SnapshotReceiver.Name : null);
 
-        // If a process was killed right after the rename, the snapshot's name may not be durable. The snapshot's name must be durable before the log is purged.
+        // If a process was killed right after the rename, the snapshot's name may not be durable. The snapshot's name
+        // must be durable before the log is purged.
         _files.SyncDirectory(_directory);
     }
 
@@ -105,7 +126,10 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Opens a snapshot to read its content from the start. Each block's checksum is verified before the block is returned.</summary>
+    /// <summary>
+    /// Opens a snapshot to read its content from the start. Each block's checksum is verified before the block is
+    /// returned.
+    /// </summary>
     public SnapshotFileReader OpenContent(SnapshotFile snapshot)
     {
         string path = PathOf(snapshot.FileName);
@@ -114,8 +138,10 @@ public sealed class SnapshotStore
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
 
-    /// <summary>Marks a snapshot as damaged. A damaged snapshot is no longer sent, and the next snapshot replaces it. The damaged file is not deleted yet,
-    /// because the log no longer has the entries that the snapshot covers.</summary>
+    /// <summary>
+    /// Marks a snapshot as damaged. A damaged snapshot is no longer sent, and the next snapshot replaces it. The
+    /// damaged file is not deleted yet, because the log no longer has the entries that the snapshot covers.
+    /// </summary>
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);
@@ -125,8 +151,11 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Reads a snapshot file, decrypted, for sending. The file stays open between calls. The file is closed after its last byte is read, or when too
-    /// many files are open. <see cref="DeleteOlder"/> also closes files that are no longer being sent.</summary>
+    /// <summary>
+    /// Reads a snapshot file, decrypted, for sending. The file stays open between calls. The file is closed after its
+    /// last byte is read, or when too many files are open. <see cref="DeleteOlder"/> also closes files that are no
+    /// longer being sent.
+    /// </summary>
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     public int ReadRaw(SnapshotFile snapshot, long offsetBytes, Span<byte> target)
     {
@@ -151,9 +180,12 @@ public sealed class SnapshotStore
         return count;
     }
 
-    /// <summary>Stores a chunk of another node's snapshot. Only one snapshot is received at a time: starting another discards the first. A chunk that is a
-    /// duplicate, or that would leave a gap, changes nothing. If an earlier process received a part of the same snapshot, that part is reused. Any corruption
-    /// in the reused data is detected when the whole file is verified.</summary>
+    /// <summary>
+    /// Stores a chunk of another node's snapshot. Only one snapshot is received at a time: starting another discards
+    /// the first. A chunk that is a duplicate, or that would leave a gap, changes nothing. If an earlier process
+    /// received a part of the same snapshot, that part is reused. Any corruption in the reused data is detected when
+    /// the whole file is verified.
+    /// </summary>
     /// <returns>How many bytes of the file have been received without a gap.</returns>
     /// <exception cref="StorageIoException">The disk is full or failed. The received part is dropped.</exception>
     public long Receive(SnapshotMetadata metadata, long offsetBytes, ReadOnlySpan<byte> chunk)
@@ -165,7 +197,13 @@ public sealed class SnapshotStore
 
         try
         {
-            _receiver ??= SnapshotReceiver.Open(_files, PathOf(SnapshotReceiver.Name), SnapshotFormat.EncodeHeader(_cluster, metadata), metadata, _keys);
+            _receiver ??= SnapshotReceiver.Open(
+                _files,
+                PathOf(SnapshotReceiver.Name),
+                SnapshotFormat.EncodeHeader(_cluster, metadata),
+                metadata,
+                _keys
+            );
             _receiver.Add(offsetBytes, chunk);
             return _receiver.HeldBytes;
         }
@@ -176,10 +214,14 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Opens a fully received file. Reading the file to the end verifies it. The file keeps its temporary name.</summary>
+    /// <summary>
+    /// Opens a fully received file. Reading the file to the end verifies it. The file keeps its temporary name.
+    /// </summary>
     /// <param name="metadata">The expected snapshot.</param>
-    /// <exception cref="DataDirectoryException">The file's header or trailer is damaged, or it is not the expected snapshot. The file was discarded and can be
-    /// received again.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// The file's header or trailer is damaged, or it is not the expected snapshot. The file was discarded and can be
+    /// received again.
+    /// </exception>
     public SnapshotFileReader OpenReceived(SnapshotMetadata metadata)
     {
         SnapshotReceiver receiver = CompletedReceiver(metadata);
@@ -197,19 +239,31 @@ public sealed class SnapshotStore
     private SnapshotFileReader OpenExpected(SnapshotMetadata metadata, SnapshotReceiver receiver)
     {
         string path = PathOf(SnapshotReceiver.Name);
-        SnapshotFileReader reader = new(OpenForReading(path), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true);
-        if (SnapshotFormat.EncodeHeader(_cluster, reader.Metadata).AsSpan().SequenceEqual(SnapshotFormat.EncodeHeader(_cluster, metadata)))
+        SnapshotFileReader reader = new(OpenForReading(path), path, _cluster, onClose: null, onVerified: () =>
+            receiver.IsVerified = true
+        );
+        if (
+            SnapshotFormat
+                .EncodeHeader(_cluster, reader.Metadata)
+                .AsSpan()
+                .SequenceEqual(SnapshotFormat.EncodeHeader(_cluster, metadata))
+        )
         {
             return reader;
         }
 
         reader.Dispose();
-        throw new DataDirectoryException(path, 0,
-            $"the received snapshot is of entry {reader.Metadata.LastIncluded}, not of {metadata.LastIncluded} with the announced configuration");
+        throw new DataDirectoryException(
+            path,
+            0,
+            $"the received snapshot is of entry {reader.Metadata.LastIncluded}, not of {metadata.LastIncluded} with the announced configuration"
+        );
     }
 
-    /// <summary>Makes a received file durable under its final name. The caller must first read the file to the end with <see cref="OpenReceived"/>, and close
-    /// the reader.</summary>
+    /// <summary>
+    /// Makes a received file durable under its final name. The caller must first read the file to the end with
+    /// <see cref="OpenReceived"/>, and close the reader.
+    /// </summary>
     /// <param name="metadata">The expected snapshot.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. The received file is dropped.</exception>
     public SnapshotFile CompleteReceived(SnapshotMetadata metadata)
@@ -251,7 +305,9 @@ public sealed class SnapshotStore
         return metadata.LengthBytes - heldBytes - FreeBytes;
     }
 
-    /// <summary>Removes every snapshot that is older than <see cref="Latest"/>, unless it is being sent or read.</summary>
+    /// <summary>
+    /// Removes every snapshot that is older than <see cref="Latest"/>, unless it is being sent or read.
+    /// </summary>
     public void DeleteOlder(params IReadOnlyList<SnapshotFile> sending)
     {
         for (int position = _sending.Count - 1; position >= 0; position--)
@@ -283,7 +339,8 @@ public sealed class SnapshotStore
         {
             if (!_damaged.Remove(name) && same.Key == _keys.Current)
             {
-                // Two snapshots with the same last entry have the same content. Keep the existing file, which may be open for sending.
+                // Two snapshots with the same last entry have the same content. Keep the existing file, which may be
+                // open for sending.
                 Drop(temporaryName);
                 return same;
             }
@@ -329,9 +386,12 @@ public sealed class SnapshotStore
         using SnapshotFileReader reader = new(OpenForReading(path), path, _cluster);
         if (SnapshotFormat.NameOf(reader.Metadata.LastIncluded) != name)
         {
-            throw new DataDirectoryException(path, 24,
+            throw new DataDirectoryException(
+                path,
+                24,
                 $"the file is the snapshot of entry {reader.Metadata.LastIncluded}, but its name says otherwise: it was renamed. Restore its "
-                + $"old name");
+                    + $"old name"
+            );
         }
 
         return new SnapshotFile(reader.Metadata, name, EncryptedFile.KeyOf(_files, path));
@@ -342,7 +402,8 @@ public sealed class SnapshotStore
         Invariant.Check(
             _receiver is not null && _receiver.IsFor(metadata) && _receiver.HeldBytes == metadata.LengthBytes,
             $"snapshot {metadata.LastIncluded} of {metadata.LengthBytes} bytes is incomplete: this node holds {_receiver?.HeldBytes} bytes of "
-                + $"{_receiver?.Metadata.LastIncluded}");
+                + $"{_receiver?.Metadata.LastIncluded}"
+        );
         return _receiver!;
     }
 

@@ -2,12 +2,18 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The state hash that a node computed at an entry. A replay of the log must produce the same hash. The default value means no checkpoint.</summary>
+/// <summary>
+/// The state hash that a node computed at an entry. A replay of the log must produce the same hash. The default value
+/// means no checkpoint.
+/// </summary>
 /// <param name="Entry">A committed entry, the last one of its batch.</param>
 /// <param name="StateHash">The state hash after <paramref name="Entry"/> was applied.</param>
 public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
 
-/// <summary>Holds the newest <see cref="Checkpoint"/>. The file is not synced. A power failure may leave an older checkpoint, which is still valid.</summary>
+/// <summary>
+/// Holds the newest <see cref="Checkpoint"/>. The file is not synced. A power failure may leave an older checkpoint,
+/// which is still valid.
+/// </summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -30,7 +36,9 @@ public sealed class CheckpointFile : IDisposable
 
     /// <summary>Reads the checkpoint of a log, without changing the file.</summary>
     /// <returns>The checkpoint, or the default value if the file is missing.</returns>
-    /// <exception cref="DataDirectoryException">Both slots are damaged, or the file belongs to another cluster.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// Both slots are damaged, or the file belongs to another cluster.
+    /// </exception>
     public static Checkpoint Read(IFileSystem files, string directory, ClusterId cluster)
     {
         if (!files.FileExists(PathIn(directory)))
@@ -46,10 +54,17 @@ public sealed class CheckpointFile : IDisposable
         catch (DataDirectoryException damage)
         {
             throw new DataDirectoryException(
-                damage.Path, damage.OffsetBytes, damage.Finding, "This file holds no data. Delete it to start without checking the replay of the log");
+                damage.Path,
+                damage.OffsetBytes,
+                damage.Finding,
+                "This file holds no data. Delete it to start without checking the replay of the log"
+            );
         }
 
-        EntryId entry = new(BinaryPrimitives.ReadInt64LittleEndian(payload), BinaryPrimitives.ReadInt64LittleEndian(payload[8..]));
+        EntryId entry = new(
+            BinaryPrimitives.ReadInt64LittleEndian(payload),
+            BinaryPrimitives.ReadInt64LittleEndian(payload[8..])
+        );
         return new Checkpoint(entry, BinaryPrimitives.ReadUInt128LittleEndian(payload[16..]));
     }
 
@@ -58,7 +73,14 @@ public sealed class CheckpointFile : IDisposable
     {
         if (!files.FileExists(PathIn(directory)))
         {
-            DoubleBufferedFile.Create(files, directory, Name, Magic, cluster, new byte[DoubleBufferedFile.PayloadBytes]);
+            DoubleBufferedFile.Create(
+                files,
+                directory,
+                Name,
+                Magic,
+                cluster,
+                new byte[DoubleBufferedFile.PayloadBytes]
+            );
         }
 
         Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];

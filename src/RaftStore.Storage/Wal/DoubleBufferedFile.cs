@@ -2,8 +2,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>A small preallocated file with two checksummed copies of a value. Each copy has its own block, so a failed write cannot damage both.
-/// The caller decides when each copy of the value is written and synced.</summary>
+/// <summary>
+/// A small preallocated file with two checksummed copies of a value. Each copy has its own block, so a failed write
+/// cannot damage both. The caller decides when each copy of the value is written and synced.
+/// </summary>
 /// <remarks>
 /// Two slots, at offsets 0 and 4096, of 64 bytes each, little-endian; the rest of the 8192 bytes is zero.
 /// <code>
@@ -23,11 +25,16 @@ internal sealed class DoubleBufferedFile : IDisposable
     internal const int PayloadBytes = 32;
     internal const int SlotCount = 2;
 
-    /// <summary>Each slot has its own 4 KiB block. No disk sector is larger than 4 KiB, so a failed write cannot damage both slots.</summary>
+    /// <summary>
+    /// Each slot has its own 4 KiB block. No disk sector is larger than 4 KiB, so a failed write cannot damage both
+    /// slots.
+    /// </summary>
     internal const int SlotStrideBytes = 4096;
 
-    /// <summary>The highest valid value of a stored counter, such as a sequence number, a term or an index. No counter can reach 2^62 within a century, and
-    /// 2^62 is far from overflowing a 64-bit integer.</summary>
+    /// <summary>
+    /// The highest valid value of a stored counter, such as a sequence number, a term or an index. No counter can reach
+    /// 2^62 within a century, and 2^62 is far from overflowing a 64-bit integer.
+    /// </summary>
     internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;
@@ -51,7 +58,14 @@ internal sealed class DoubleBufferedFile : IDisposable
     internal string Path { get; }
 
     /// <summary>Creates the file durably, with the same value in both slots.</summary>
-    internal static void Create(IFileSystem files, string directory, string name, uint magic, ClusterId cluster, ReadOnlySpan<byte> payload)
+    internal static void Create(
+        IFileSystem files,
+        string directory,
+        string name,
+        uint magic,
+        ClusterId cluster,
+        ReadOnlySpan<byte> payload
+    )
     {
         byte[] content = new byte[SlotCount * SlotStrideBytes];
         for (int slot = 0; slot < SlotCount; slot++)
@@ -63,8 +77,16 @@ internal sealed class DoubleBufferedFile : IDisposable
     }
 
     /// <summary>Opens the file and reads the newest intact value.</summary>
-    /// <exception cref="DataDirectoryException">Neither slot is intact, or the file belongs to another cluster or has a newer format.</exception>
-    internal static DoubleBufferedFile Open(IFileSystem files, string path, uint magic, ClusterId cluster, Span<byte> payload)
+    /// <exception cref="DataDirectoryException">
+    /// Neither slot is intact, or the file belongs to another cluster or has a newer format.
+    /// </exception>
+    internal static DoubleBufferedFile Open(
+        IFileSystem files,
+        string path,
+        uint magic,
+        ClusterId cluster,
+        Span<byte> payload
+    )
     {
         DoubleBufferedFile slots = new(files.Open(path, FileOpenMode.ReadWrite), path, magic, cluster);
         try
@@ -89,8 +111,10 @@ internal sealed class DoubleBufferedFile : IDisposable
         }
     }
 
-    /// <summary>Writes a value to both slots, syncing the first slot before writing the second. The older slot is written first, because the newer slot may
-    /// hold the only intact copy.</summary>
+    /// <summary>
+    /// Writes a value to both slots, syncing the first slot before writing the second. The older slot is written first,
+    /// because the newer slot may hold the only intact copy.
+    /// </summary>
     internal void WriteBothDurably(ReadOnlySpan<byte> payload)
     {
         _sequence++;
@@ -114,7 +138,13 @@ internal sealed class DoubleBufferedFile : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _file.Dispose();
 
-    private static void Encode(Span<byte> slot, uint magic, ClusterId cluster, long sequence, ReadOnlySpan<byte> payload)
+    private static void Encode(
+        Span<byte> slot,
+        uint magic,
+        ClusterId cluster,
+        long sequence,
+        ReadOnlySpan<byte> payload
+    )
     {
         slot.Clear();
         BinaryPrimitives.WriteUInt32LittleEndian(slot[4..], magic);
@@ -141,7 +171,10 @@ internal sealed class DoubleBufferedFile : IDisposable
     /// <summary>The sequence number of a slot; -1 if the slot is damaged.</summary>
     private long SequenceOf(ReadOnlySpan<byte> slot, long offsetBytes)
     {
-        if (BinaryPrimitives.ReadUInt32LittleEndian(slot) != Crc32C.Compute(slot[4..]) || BinaryPrimitives.ReadUInt32LittleEndian(slot[4..]) != _magic)
+        if (
+            BinaryPrimitives.ReadUInt32LittleEndian(slot) != Crc32C.Compute(slot[4..])
+            || BinaryPrimitives.ReadUInt32LittleEndian(slot[4..]) != _magic
+        )
         {
             return -1;
         }
@@ -149,22 +182,31 @@ internal sealed class DoubleBufferedFile : IDisposable
         ushort format = BinaryPrimitives.ReadUInt16LittleEndian(slot[8..]);
         if (format != Format)
         {
-            throw new DataDirectoryException(Path, offsetBytes,
-                $"it has format {format}, but this version reads only format {Format}. Start the version of RaftStore that wrote it, or a newer one");
+            throw new DataDirectoryException(
+                Path,
+                offsetBytes,
+                $"it has format {format}, but this version reads only format {Format}. Start the version of RaftStore that wrote it, or a newer one"
+            );
         }
 
         ClusterId cluster = new(BinaryPrimitives.ReadUInt64LittleEndian(slot[16..]));
         if (cluster != _cluster)
         {
-            throw new DataDirectoryException(Path, offsetBytes,
+            throw new DataDirectoryException(
+                Path,
+                offsetBytes,
                 $"it belongs to cluster {cluster}, but this directory to cluster {_cluster}: files of two nodes were mixed. Put back the ones that "
-                + $"belong here");
+                    + $"belong here"
+            );
         }
 
         long sequence = BinaryPrimitives.ReadInt64LittleEndian(slot[24..]);
         return sequence is > 0 and <= MaxCount
             ? sequence
-            : throw new DataDirectoryException(Path, offsetBytes,
-                $"its checksum is correct, but it claims {sequence} writes, more than any disk can take. {WalDirectory.Advice}");
+            : throw new DataDirectoryException(
+                Path,
+                offsetBytes,
+                $"its checksum is correct, but it claims {sequence} writes, more than any disk can take. {WalDirectory.Advice}"
+            );
     }
 }

@@ -9,9 +9,11 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableLogEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
 
-/// <summary>Records how far the log is durable. This file is updated after every log sync, before the sync is reported. Updates of this file are not synced.
-/// The recorded position survives a process crash, but may be stale after a power failure. A bad record before the durable end is bit rot, never a torn
-/// write.</summary>
+/// <summary>
+/// Records how far the log is durable. This file is updated after every log sync, before the sync is reported. Updates
+/// of this file are not synced. The recorded position survives a process crash, but may be stale after a power failure.
+/// A bad record before the durable end is bit rot, never a torn write.
+/// </summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -30,8 +32,10 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>The durable end of a new, empty log.</summary>
     internal static readonly DurableLogEnd Beginning = new(new LogPosition(1, 0), 0, 0, 0);
 
-    /// <summary>The maximum epoch (the number of times the log has been opened). A node that restarted every second for a century would not reach the maximum
-    /// epoch.</summary>
+    /// <summary>
+    /// The maximum epoch (the number of times the log has been opened). A node that restarted every second for a
+    /// century would not reach the maximum epoch.
+    /// </summary>
     private const uint MaxEpoch = uint.MaxValue - 1;
 
     private const uint Magic = 0x45445352; // "RSDE"
@@ -56,25 +60,40 @@ internal sealed class DurableLogEndFile : IDisposable
     }
 
     /// <summary>Opens the file.</summary>
-    /// <exception cref="DataDirectoryException">The file holds an invalid value, or both slots are damaged. A crash cannot invalidate the file or damage both
-    /// slots. The slots are in separate sectors and are written alternately. Both slots are written and synced before the log gets its first
-    /// segment.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// The file holds an invalid value, or both slots are damaged. A crash cannot invalidate the file or damage both
+    /// slots. The slots are in separate sectors and are written alternately. Both slots are written and synced before
+    /// the log gets its first segment.
+    /// </exception>
     internal static DurableLogEndFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
         Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         string path = DurableFiles.Combine(directory, Name);
         DoubleBufferedFile slots = DoubleBufferedFile.Open(files, path, Magic, cluster, payload);
         DurableLogEnd end = new(
-            new LogPosition(BinaryPrimitives.ReadInt64LittleEndian(payload), BinaryPrimitives.ReadInt64LittleEndian(payload[8..])),
+            new LogPosition(
+                BinaryPrimitives.ReadInt64LittleEndian(payload),
+                BinaryPrimitives.ReadInt64LittleEndian(payload[8..])
+            ),
             BinaryPrimitives.ReadUInt32LittleEndian(payload[24..]),
             BinaryPrimitives.ReadInt64LittleEndian(payload[16..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(payload[28..]));
-        bool isValid = end.Position is { Segment: > 0 and <= DoubleBufferedFile.MaxCount, OffsetBytes: >= 0 and <= DoubleBufferedFile.MaxCount }
+            BinaryPrimitives.ReadUInt32LittleEndian(payload[28..])
+        );
+        bool isValid =
+            end.Position
+                is {
+                    Segment: > 0 and <= DoubleBufferedFile.MaxCount,
+                    OffsetBytes: >= 0 and <= DoubleBufferedFile.MaxCount
+                }
             && end is { LastIndex: >= 0 and <= DoubleBufferedFile.MaxCount, Epoch: <= MaxEpoch };
         if (!isValid)
         {
             slots.Dispose();
-            throw new DataDirectoryException(path, 0, $"its checksum is correct, but it claims {end}: another program wrote it");
+            throw new DataDirectoryException(
+                path,
+                0,
+                $"its checksum is correct, but it claims {end}: another program wrote it"
+            );
         }
 
         return new DurableLogEndFile(slots, end);
@@ -92,7 +111,10 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>Syncs the value that was last written to this file.</summary>
     internal void DataSync() => _slots.DataSync();
 
-    /// <summary>Writes the durable end to both slots, and syncs them. Startup always calls this method, in case one of the slots is corrupt.</summary>
+    /// <summary>
+    /// Writes the durable end to both slots, and syncs them. Startup always calls this method, in case one of the slots
+    /// is corrupt.
+    /// </summary>
     internal void WriteBothDurably(DurableLogEnd end)
     {
         Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];

@@ -2,8 +2,11 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Describes the log without its bytes: where it begins and ends, the term of each entry, and how many bytes of records follow any entry. Terms change
-/// rarely, so they are run-length encoded. Byte totals are sampled at regular intervals; each sample is called a mark.</summary>
+/// <summary>
+/// Describes the log without its bytes: where it begins and ends, the term of each entry, and how many bytes of records
+/// follow any entry. Terms change rarely, so they are run-length encoded. Byte totals are sampled at regular intervals;
+/// each sample is called a mark.
+/// </summary>
 internal sealed class LogMetadata
 {
     private readonly long _markStepBytes;
@@ -61,7 +64,10 @@ internal sealed class LogMetadata
         }
     }
 
-    /// <summary>Records that the log was truncated after <paramref name="last"/>. <c>recordBytes</c> is the size of the truncation record.</summary>
+    /// <summary>
+    /// Records that the log was truncated after <paramref name="last"/>. <c>recordBytes</c> is the size of the
+    /// truncation record.
+    /// </summary>
     internal void TruncateTo(EntryId last, long recordBytes)
     {
         Changes++;
@@ -78,8 +84,8 @@ internal sealed class LogMetadata
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the truncated entries are still on disk. Attribute the bytes of the truncated entries to the last remaining entry, so that they are
-        // subtracted from the log's size when that entry is purged.
+        // The bytes of the truncated entries are still on disk. Attribute the bytes of the truncated entries to the
+        // last remaining entry, so that they are subtracted from the log's size when that entry is purged.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);
@@ -88,7 +94,9 @@ internal sealed class LogMetadata
         _marks.Add((last.Index, _totalBytes));
     }
 
-    /// <summary>Records that the log was emptied, and that the next entry will follow the entry <paramref name="last"/>.</summary>
+    /// <summary>
+    /// Records that the log was emptied, and that the next entry will follow the entry <paramref name="last"/>.
+    /// </summary>
     internal void Reset(EntryId last)
     {
         Changes++;
@@ -104,13 +112,18 @@ internal sealed class LogMetadata
     internal void Cover(long index)
     {
         int mark = _marks.FindLastIndex(entry => entry.LastIndex <= index);
-        long totalBytes = index >= Last.Index ? _totalBytes : mark >= 0 ? _marks[mark].TotalBytes : 0;
+        long totalBytes =
+            index >= Last.Index ? _totalBytes
+            : mark >= 0 ? _marks[mark].TotalBytes
+            : 0;
         _coveredTotalBytes = Math.Max(_coveredTotalBytes, totalBytes);
         CoveredIndex = Math.Max(CoveredIndex, index);
     }
 
-    /// <summary>Returns how far the log must be purged so that at most the given number of bytes remain. The log's size is sampled only at some indexes, so the
-    /// returned index is rounded up to the next sampled index.</summary>
+    /// <summary>
+    /// Returns how far the log must be purged so that at most the given number of bytes remain. The log's size is
+    /// sampled only at some indexes, so the returned index is rounded up to the next sampled index.
+    /// </summary>
     internal long IndexBefore(long bytes)
     {
         if (_totalBytes - _purgedTotalBytes <= bytes)
@@ -156,7 +169,10 @@ internal sealed class LogMetadata
     /// <summary>The id of an entry in the log, or of <see cref="Base"/>.</summary>
     internal EntryId IdAt(long index)
     {
-        Invariant.Check(index >= Base.Index && index <= Last.Index, $"index {index} is outside the log, which runs from {Base} to {Last}");
+        Invariant.Check(
+            index >= Base.Index && index <= Last.Index,
+            $"index {index} is outside the log, which runs from {Base} to {Last}"
+        );
         return index == Base.Index ? Base : new EntryId(index, _terms.FindLast(run => run.FirstIndex <= index).Term);
     }
 }

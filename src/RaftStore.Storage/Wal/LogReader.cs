@@ -9,12 +9,20 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Batches">The batches; never empty.</param>
 public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches);
 
-/// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. Not thread-safe.</summary>
-/// <remarks>The reader takes no lock. If a segment is purged and reused during a read, the reader sees bytes that do not continue the log. The
-/// <see cref="SegmentMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
+/// <summary>
+/// Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. Not
+/// thread-safe.
+/// </summary>
+/// <remarks>
+/// The reader takes no lock. If a segment is purged and reused during a read, the reader sees bytes that do not
+/// continue the log. The <see cref="SegmentMap"/> is replaced before a segment is recycled, so the reader can
+/// distinguish a purge from corruption.
+/// </remarks>
 public sealed class LogReader
 {
-    /// <summary>The maximum number of cached read positions. Each follower that is catching up needs only one cached position.</summary>
+    /// <summary>
+    /// The maximum number of cached read positions. Each follower that is catching up needs only one cached position.
+    /// </summary>
     private const int MaxCursors = 16;
 
     private readonly IFileSystem _files;
@@ -32,14 +40,22 @@ public sealed class LogReader
         _map = new SegmentMap(EntryId.Zero, [], [], 0);
     }
 
-    /// <summary>Updates the reader's map. The log's thread calls this method after each sync, and before it recycles any segment.</summary>
+    /// <summary>
+    /// Updates the reader's map. The log's thread calls this method after each sync, and before it recycles any
+    /// segment.
+    /// </summary>
     internal void Follow(LogMetadata extent, List<LogSegment> segments, uint epoch)
     {
         ImmutableArray<(long Sequence, long BeforeIndex)> known = _map.Segments;
         bool isSame = known.Length == segments.Count && (known.IsEmpty || known[^1].Sequence == segments[^1].Sequence);
         if (!isSame || _followedChanges != extent.Changes)
         {
-            _map = new SegmentMap(extent.Base, extent.Terms, [.. segments.Select(segment => (segment.Sequence, segment.BeforeIndex))], epoch);
+            _map = new SegmentMap(
+                extent.Base,
+                extent.Terms,
+                [.. segments.Select(segment => (segment.Sequence, segment.BeforeIndex))],
+                epoch
+            );
             _followedChanges = extent.Changes;
         }
     }
@@ -48,9 +64,15 @@ public sealed class LogReader
     public EntryId Base => _map.Base;
 
     /// <summary>Reads consecutive batches from the log.</summary>
-    /// <param name="notAfter">An upper bound on an index and a term. Reading starts after the last entry that exceeds neither bound.</param>
-    /// <param name="upTo">Reading stops at the batch that contains this index. The index must be committed, and durable on this node.</param>
-    /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
+    /// <param name="notAfter">
+    /// An upper bound on an index and a term. Reading starts after the last entry that exceeds neither bound.
+    /// </param>
+    /// <param name="upTo">
+    /// Reading stops at the batch that contains this index. The index must be committed, and durable on this node.
+    /// </param>
+    /// <param name="maxBytes">
+    /// Stop before the result exceeds this many bytes; a single larger batch is returned alone.
+    /// </param>
     /// <returns>Null if the requested entries were purged.</returns>
     /// <exception cref="DataDirectoryException">The requested entries are damaged on this disk.</exception>
     /// <exception cref="StorageIoException">The disk failed.</exception>
@@ -72,12 +94,15 @@ public sealed class LogReader
             }
             catch (StorageException) when (map != _map)
             {
-                // The segment map changed during the read: a segment was purged, or the log continues in a new segment. Retry with the new segment map.
+                // The segment map changed during the read: a segment was purged, or the log continues in a new segment.
+                // Retry with the new segment map.
             }
         }
     }
 
-    /// <summary>The position of the next record to read, and the checksum that this record must be chained to.</summary>
+    /// <summary>
+    /// The position of the next record to read, and the checksum that this record must be chained to.
+    /// </summary>
     private readonly record struct RecordCursor(LogPosition Position, uint Chain, uint Epoch);
 
     private sealed class EntryBatchCollector(LogReader log, SegmentMap map, EntryId last, long upTo, int maxBytes)
@@ -104,7 +129,10 @@ public sealed class LogReader
             while (!ReadSegment(map.Segments[segment].Sequence, isLast: segment == map.Segments.Length - 1))
             {
                 segment++;
-                Invariant.Check(segment < map.Segments.Length, $"entry {upTo} is committed, but the log ends in {_last}");
+                Invariant.Check(
+                    segment < map.Segments.Length,
+                    $"entry {upTo} is committed, but the log ends in {_last}"
+                );
             }
 
             if (_before.Index < map.Base.Index)
@@ -131,23 +159,45 @@ public sealed class LogReader
             }
 
             RecordScanResult found;
-            while ((found = RecordReader.Read(reader, _cursor.Position, _cursor.Chain, _cursor.Epoch, map.Epoch, _last.Index,
-                out ScannedRecord record)) == RecordScanResult.Record)
+            while (
+                (
+                    found = RecordReader.Read(
+                        reader,
+                        _cursor.Position,
+                        _cursor.Chain,
+                        _cursor.Epoch,
+                        map.Epoch,
+                        _last.Index,
+                        out ScannedRecord record
+                    )
+                ) == RecordScanResult.Record
+            )
             {
                 if (record.Batch is EntryBatch batch && map.TermAt(batch.LastIndex) == batch.Term && !TryTake(batch))
                 {
                     return true;
                 }
 
-                _cursor = new RecordCursor(_cursor.Position with { OffsetBytes = _cursor.Position.OffsetBytes + record.LengthBytes }, record.Crc,
-                    record.Header.Epoch);
+                _cursor = new RecordCursor(
+                    _cursor.Position with
+                    {
+                        OffsetBytes = _cursor.Position.OffsetBytes + record.LengthBytes,
+                    },
+                    record.Crc,
+                    record.Header.Epoch
+                );
                 if (_last.Index >= upTo)
                 {
                     return true;
                 }
             }
 
-            return isLast ? throw Damaged(_cursor.Position, $"{WalRecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow") : false;
+            return isLast
+                ? throw Damaged(
+                    _cursor.Position,
+                    $"{WalRecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow"
+                )
+                : false;
         }
 
         /// <returns>False if the batch would exceed the size limit, and is left for the next read.</returns>
@@ -160,9 +210,15 @@ public sealed class LogReader
 
             if (_batches.Count == 0 && batch.FirstIndex <= _last.Index)
             {
-                // The first requested entry is in the middle of this batch. Batches are never split, so return the whole batch.
-                _before = batch.FirstIndex - 1 == map.Base.Index
-                    ? map.Base : new EntryId(batch.FirstIndex - 1, batch.FirstIndex == 1 ? 0 : map.TermAt(batch.FirstIndex - 1));
+                // The first requested entry is in the middle of this batch. Batches are never split, so return the
+                // whole batch.
+                _before =
+                    batch.FirstIndex - 1 == map.Base.Index
+                        ? map.Base
+                        : new EntryId(
+                            batch.FirstIndex - 1,
+                            batch.FirstIndex == 1 ? 0 : map.TermAt(batch.FirstIndex - 1)
+                        );
             }
             else
             {
@@ -175,24 +231,42 @@ public sealed class LogReader
             return true;
         }
 
-        // Starts reading a segment. The segment's header says where the previous segment ends, so check that no record was skipped.
+        // Starts reading a segment. The segment's header says where the previous segment ends, so check that no record
+        // was skipped.
         private void Begin(SegmentReader reader)
         {
-            if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _)
-                || header.Sequence != reader.Sequence)
+            if (
+                !SegmentHeader.TryDecode(
+                    reader.Peek(0, SegmentHeader.Bytes),
+                    out SegmentHeader header,
+                    out uint crc,
+                    out _
+                )
+                || header.Sequence != reader.Sequence
+            )
             {
                 throw Damaged(new LogPosition(reader.Sequence, 0), "the header of a segment in use is damaged");
             }
 
-            if (_cursor != default && (header.Chain != _cursor.Chain || header.PreviousEndBytes != _cursor.Position.OffsetBytes))
+            if (
+                _cursor != default
+                && (header.Chain != _cursor.Chain || header.PreviousEndBytes != _cursor.Position.OffsetBytes)
+            )
             {
-                throw Damaged(_cursor.Position, $"a durable record is damaged, where entry {_last.Index + 1} should follow");
+                throw Damaged(
+                    _cursor.Position,
+                    $"a durable record is damaged, where entry {_last.Index + 1} should follow"
+                );
             }
 
             _cursor = new RecordCursor(new LogPosition(reader.Sequence, SegmentHeader.Bytes), crc, header.Epoch);
         }
 
-        private DataDirectoryException Damaged(LogPosition position, string finding)
-            => WalDirectory.Damage(WalDirectory.SegmentPath(log._directory, position.Segment), position.OffsetBytes, finding);
+        private DataDirectoryException Damaged(LogPosition position, string finding) =>
+            WalDirectory.Damage(
+                WalDirectory.SegmentPath(log._directory, position.Segment),
+                position.OffsetBytes,
+                finding
+            );
     }
 }

@@ -11,7 +11,10 @@ internal sealed class LogReplay
 
     /// <summary>Starts with an empty log.</summary>
     /// <param name="before">The id of the entry that precedes the first entry of the oldest segment.</param>
-    /// <param name="maxTerm">The node's current term. No entry can have a higher term, because a term is durable before its entries are written.</param>
+    /// <param name="maxTerm">
+    /// The node's current term. No entry can have a higher term, because a term is durable before its entries are
+    /// written.
+    /// </param>
     /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     internal LogReplay(EntryId before, long maxTerm, long markStepBytes)
     {
@@ -60,9 +63,13 @@ internal sealed class LogReplay
             return $"a record truncates the log after entry {last}, although entry {Delivered} was committed";
         }
 
-        // A truncation must end at a batch boundary. Skip the boundary check if the log is truncated to an entry that was already purged.
+        // A truncation must end at a batch boundary. Skip the boundary check if the log is truncated to an entry that
+        // was already purged.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
-        EntryId kept = keep > 0 ? _entries[keep - 1].Last : Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
+        EntryId kept =
+            keep > 0 ? _entries[keep - 1].Last
+            : Delivered.Index > Extent.Base.Index ? Delivered
+            : Extent.Base;
         if (last.Index >= Extent.Base.Index && kept != last)
         {
             return $"a record truncates the log after entry {last}, inside a batch (the one before ends in {kept})";
@@ -96,8 +103,10 @@ internal sealed class LogReplay
 
     /// <summary>Delivers the batches up to an index, in order, and drops them from memory.</summary>
     /// <param name="commitIndex">Entries up to this index can no longer be truncated.</param>
-    /// <param name="snapshot">Batches that the snapshot covers are dropped without delivery. Batches after the snapshot are delivered only once the log is
-    /// known to match the snapshot's last entry.</param>
+    /// <param name="snapshot">
+    /// Batches that the snapshot covers are dropped without delivery. Batches after the snapshot are delivered only
+    /// once the log is known to match the snapshot's last entry.
+    /// </param>
     /// <param name="take">Receives a batch.</param>
     internal void Deliver(long commitIndex, EntryId snapshot, Action<EntryBatch> take)
     {
@@ -122,27 +131,34 @@ internal sealed class LogReplay
         _entries.RemoveRange(0, count);
     }
 
-    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. The snapshot's last entry can be
-    /// missing from the log if the process died after renaming the snapshot but before writing the reset record.</summary>
+    /// <summary>
+    /// Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. The
+    /// snapshot's last entry can be missing from the log if the process died after renaming the snapshot but before
+    /// writing the reset record.
+    /// </summary>
     /// <param name="error">Why the log and the snapshot are inconsistent, or null.</param>
     internal bool ContinuesFrom(EntryId snapshot, out string? error)
     {
         error = null;
         if (Extent.Base.Index > snapshot.Index)
         {
-            error = $"the log begins after entry {Extent.Base}, but the newest snapshot ends in entry {snapshot}: the entries between are missing";
+            error =
+                $"the log begins after entry {Extent.Base}, but the newest snapshot ends in entry {snapshot}: the entries between are missing";
             return false;
         }
 
-        bool holdsSnapshot = Extent.Base == snapshot || _hasPassedSnapshot || _entries.Exists(entry => entry.Last == snapshot);
+        bool holdsSnapshot =
+            Extent.Base == snapshot || _hasPassedSnapshot || _entries.Exists(entry => entry.Last == snapshot);
         if (!holdsSnapshot && Extent.Base.Index == snapshot.Index)
         {
-            error = $"the log begins after entry {Extent.Base}, but the newest snapshot ends in entry {snapshot}: one of them belongs to another node";
+            error =
+                $"the log begins after entry {Extent.Base}, but the newest snapshot ends in entry {snapshot}: one of them belongs to another node";
         }
 
         return holdsSnapshot;
     }
 
     /// <summary>The batches after the given index that have not been delivered.</summary>
-    internal List<EntryBatch> After(long index) => [.. _entries.Where(entry => entry.Last.Index > index).Select(entry => entry.Batch!)];
+    internal List<EntryBatch> After(long index) =>
+        [.. _entries.Where(entry => entry.Last.Index > index).Select(entry => entry.Batch!)];
 }

@@ -6,13 +6,19 @@ namespace RaftStore.Storage.Wal;
 /// <summary>What is left of a damaged log.</summary>
 /// <param name="Log">The entries that follow the snapshot without a gap.</param>
 /// <param name="LastLostIndex">The last entry that is known to be lost; null if none is.</param>
-/// <param name="IsEndKnown">False if the file with the log's durable end is lost, so that later entries may be missing without a trace.</param>
+/// <param name="IsEndKnown">
+/// False if the file with the log's durable end is lost, so that later entries may be missing without a trace.
+/// </param>
 public sealed record SalvagedLog(RecoveredLog Log, long? LastLostIndex, bool IsEndKnown);
 
-/// <summary>Reads a log that startup refuses, for <c>raftstore recover</c>. Nothing on the disk is changed. The result may lack acknowledged entries, so the
-/// node must never run on it as the same member.</summary>
-/// <remarks>A record names its own position, so intact records can be found after damage. They are used only while the chain of checksums is unbroken. A new
-/// chain may begin only where the snapshot covers all earlier entries.</remarks>
+/// <summary>
+/// Reads a log that startup refuses, for <c>raftstore recover</c>. Nothing on the disk is changed. The result may lack
+/// acknowledged entries, so the node must never run on it as the same member.
+/// </summary>
+/// <remarks>
+/// A record names its own position, so intact records can be found after damage. They are used only while the chain of
+/// checksums is unbroken. A new chain may begin only where the snapshot covers all earlier entries.
+/// </remarks>
 public sealed class LogSalvage
 {
     private readonly IFileSystem _files;
@@ -39,11 +45,22 @@ public sealed class LogSalvage
     }
 
     /// <summary>Reads the entries after a snapshot, up to the first damage that the snapshot does not cover.</summary>
-    /// <param name="committed">Receives the batches that are known to be committed, in order. The result has the remaining ones.</param>
+    /// <param name="committed">
+    /// Receives the batches that are known to be committed, in order. The result has the remaining ones.
+    /// </param>
     /// <param name="lost">Then receives the intact batches beyond the damage, which cannot be used.</param>
-    /// <exception cref="DataDirectoryException">A file belongs to another cluster, has a newer format, or needs a missing key.</exception>
-    public static SalvagedLog Read(IFileSystem files, string directory, ClusterId cluster, EntryId snapshot, Action<EntryBatch> committed,
-        Action<EntryBatch> lost, DataKeys? keys = null)
+    /// <exception cref="DataDirectoryException">
+    /// A file belongs to another cluster, has a newer format, or needs a missing key.
+    /// </exception>
+    public static SalvagedLog Read(
+        IFileSystem files,
+        string directory,
+        ClusterId cluster,
+        EntryId snapshot,
+        Action<EntryBatch> committed,
+        Action<EntryBatch> lost,
+        DataKeys? keys = null
+    )
     {
         HardState? hardState = ReadIfIntact(files, directory, HardStateFile.Name, () =>
         {
@@ -63,10 +80,15 @@ public sealed class LogSalvage
         long lastIndex = log.Batches.Count > 0 ? log.Batches[^1].LastIndex : log.Base.Index;
         long lastKnownIndex = Math.Max(end.LastIndex, salvage.ReadLost(lastIndex, lost));
 
-        // Damage can also hide that entries were replaced by others with the same indexes. So the position decides, unless the snapshot has everything.
+        // Damage can also hide that entries were replaced by others with the same indexes. So the position decides,
+        // unless the snapshot has everything.
         bool reachesEnd = salvage._end >= end.Position || snapshot.Index >= end.LastIndex;
         bool isComplete = reachesEnd && lastKnownIndex <= lastIndex;
-        return new SalvagedLog(log, isComplete ? null : Math.Max(lastKnownIndex, lastIndex + 1), IsEndKnown: recordedEnd is not null);
+        return new SalvagedLog(
+            log,
+            isComplete ? null : Math.Max(lastKnownIndex, lastIndex + 1),
+            IsEndKnown: recordedEnd is not null
+        );
     }
 
     /// <returns>Null if the file is missing or damaged.</returns>
@@ -83,7 +105,8 @@ public sealed class LogSalvage
         }
     }
 
-    private static LogReplay ReplayAfter(EntryId before) => new(before, maxTerm: long.MaxValue, markStepBytes: long.MaxValue);
+    private static LogReplay ReplayAfter(EntryId before) =>
+        new(before, maxTerm: long.MaxValue, markStepBytes: long.MaxValue);
 
     /// <summary>All intact records of a segment from an offset onwards, chained or not.</summary>
     private static IEnumerable<ScannedRecord> IntactRecords(SegmentReader reader, long offsetBytes, long wantedAfter)
@@ -106,8 +129,17 @@ public sealed class LogSalvage
     {
         record = default;
         ReadOnlySpan<byte> bytes = reader.Peek(position.OffsetBytes, RecordHeader.Bytes);
-        return RecordHeader.ClaimsPosition(bytes, position) && RecordHeader.TryDecode(bytes, out RecordHeader header, out _)
-            && RecordReader.Read(reader, position, header.Chain, minEpoch: 0, maxEpoch: uint.MaxValue, wantedAfter, out record) == RecordScanResult.Record;
+        return RecordHeader.ClaimsPosition(bytes, position)
+            && RecordHeader.TryDecode(bytes, out RecordHeader header, out _)
+            && RecordReader.Read(
+                reader,
+                position,
+                header.Chain,
+                minEpoch: 0,
+                maxEpoch: uint.MaxValue,
+                wantedAfter,
+                out record
+            ) == RecordScanResult.Record;
     }
 
     private RecoveredLog ReadUsable(HardState hardState, Action<EntryBatch> committed)
@@ -128,7 +160,12 @@ public sealed class LogSalvage
         }
 
         List<EntryBatch> batches = _replay.ContinuesFrom(_snapshot, out _) ? _replay.After(_snapshot.Index) : [];
-        ScannedLog scanned = new() { Replay = _replay, CommitIndex = _commitIndex, ReadBy = default };
+        ScannedLog scanned = new()
+        {
+            Replay = _replay,
+            CommitIndex = _commitIndex,
+            ReadBy = default,
+        };
         return RecoveredLog.Of(scanned, hardState, _snapshot, batches);
     }
 
@@ -136,7 +173,9 @@ public sealed class LogSalvage
     /// <returns>False if the segment belongs to another cluster.</returns>
     private bool TryEnter(SegmentReader reader)
     {
-        if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _))
+        if (
+            !SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _)
+        )
         {
             return true;
         }
@@ -170,22 +209,28 @@ public sealed class LogSalvage
     }
 
     // A reset to a later entry stands for a snapshot that is not available.
-    private bool TryContinue(ScannedRecord record) => record.Header.Kind switch
-    {
-        RecordKind.Batch => _replay.Append(record.Entries, record.Batch, record.LengthBytes) is null,
-        RecordKind.Truncate => _replay.TruncateTo(record.EntryId, record.LengthBytes) is null,
-        _ => record.EntryId.Index <= _snapshot.Index && _replay.Reset(record.EntryId) is null,
-    };
+    private bool TryContinue(ScannedRecord record) =>
+        record.Header.Kind switch
+        {
+            RecordKind.Batch => _replay.Append(record.Entries, record.Batch, record.LengthBytes) is null,
+            RecordKind.Truncate => _replay.TruncateTo(record.EntryId, record.LengthBytes) is null,
+            _ => record.EntryId.Index <= _snapshot.Index && _replay.Reset(record.EntryId) is null,
+        };
 
     private bool TryBeginChain(ScannedRecord record)
     {
         long beforeIndex = record.Entries.FirstIndex - 1;
-        if (record.Header.Kind != RecordKind.Batch || beforeIndex > _snapshot.Index || _replay.Delivered.Index > _snapshot.Index)
+        if (
+            record.Header.Kind != RecordKind.Batch
+            || beforeIndex > _snapshot.Index
+            || _replay.Delivered.Index > _snapshot.Index
+        )
         {
             return false;
         }
 
-        // The term of an earlier entry is unknown, and does not matter: the chain must pass through the snapshot's last entry.
+        // The term of an earlier entry is unknown, and does not matter: the chain must pass through the snapshot's last
+        // entry.
         _replay = ReplayAfter(beforeIndex == _snapshot.Index ? _snapshot : new EntryId(beforeIndex, 0));
         return TryContinue(record);
     }
@@ -198,7 +243,13 @@ public sealed class LogSalvage
         foreach (long sequence in _segments.Where(sequence => sequence >= _end.Segment))
         {
             using SegmentReader reader = new(_files, _directory, sequence, _keys);
-            foreach (ScannedRecord record in IntactRecords(reader, sequence == _end.Segment ? _end.OffsetBytes : SegmentHeader.Bytes, lastIndex))
+            foreach (
+                ScannedRecord record in IntactRecords(
+                    reader,
+                    sequence == _end.Segment ? _end.OffsetBytes : SegmentHeader.Bytes,
+                    lastIndex
+                )
+            )
             {
                 if (record.Batch is { } batch && batch.FirstIndex > lastIndex && record.Header.Epoch >= _epoch)
                 {

@@ -6,7 +6,9 @@ namespace RaftStore.Storage.Wal;
 /// <summary>The result of reading the segments at startup.</summary>
 internal sealed class ScannedLog
 {
-    /// <summary>The segments in use, oldest first, without a gap. New records are appended to the last segment.</summary>
+    /// <summary>
+    /// The segments in use, oldest first, without a gap. New records are appended to the last segment.
+    /// </summary>
     internal List<LogSegment> Segments { get; } = [];
 
     /// <summary>The unused files after the last segment. Spare files are used for future segments.</summary>
@@ -17,8 +19,11 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to report in the error message if the start of the log is missing. The error normally names the oldest segment in use. If an unused
-    /// file directly precedes the oldest segment, the error names that file instead, because it may be the missing segment with a damaged header.</summary>
+    /// <summary>
+    /// The segment to report in the error message if the start of the log is missing. The error normally names the
+    /// oldest segment in use. If an unused file directly precedes the oldest segment, the error names that file
+    /// instead, because it may be the missing segment with a damaged header.
+    /// </summary>
     internal long GapSequence
     {
         get
@@ -31,7 +36,9 @@ internal sealed class ScannedLog
     /// <summary>The position of the next record.</summary>
     internal LogPosition End { get; set; }
 
-    /// <summary>The checksum of the last record; if the last segment has no records, the checksum of the segment's header.</summary>
+    /// <summary>
+    /// The checksum of the last record; if the last segment has no records, the checksum of the segment's header.
+    /// </summary>
     internal uint Chain { get; set; }
 
     /// <summary>The highest commit index seen.</summary>
@@ -43,22 +50,33 @@ internal sealed class ScannedLog
     /// <summary>The epoch of the last record, or of its segment's header.</summary>
     internal uint Epoch { get; set; }
 
-    /// <summary>The result of searching the first spare file for records, which would show that the file is part of the log.</summary>
+    /// <summary>
+    /// The result of searching the first spare file for records, which would show that the file is part of the log.
+    /// </summary>
     internal (long Sequence, TailScanResult Evidence) Spare { get; set; }
 
     /// <summary>The inputs of the scan: how far the log was known to be durable, and the node's term.</summary>
     internal required (DurableLogEnd Durable, long MaxTerm) ReadBy { get; set; }
 }
 
-/// <summary>The result of an earlier scan of the same log. A scan that resumes from an earlier scan reads only the new records.</summary>
-/// <param name="Log">The earlier scan's result. A new scan modifies the earlier result in place, so the earlier result must be discarded if the new scan
-/// fails.</param>
-/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. An append that
-/// writes to any of the first n bytes counts as a change.</param>
+/// <summary>
+/// The result of an earlier scan of the same log. A scan that resumes from an earlier scan reads only the new records.
+/// </summary>
+/// <param name="Log">
+/// The earlier scan's result. A new scan modifies the earlier result in place, so the earlier result must be discarded
+/// if the new scan fails.
+/// </param>
+/// <param name="IsUnchanged">
+/// Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. An
+/// append that writes to any of the first n bytes counts as a change.
+/// </param>
 internal readonly record struct CachedLogScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
-/// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. At the first position without a valid record,
-/// <see cref="WalRecoveryTable"/> decides whether the log is intact. Nothing on the disk is changed.</summary>
+/// <summary>
+/// Reads the segments at startup. The scanner follows the chain of records from the oldest segment. At the first
+/// position without a valid record, <see cref="WalRecoveryTable"/> decides whether the log is intact. Nothing on the
+/// disk is changed.
+/// </summary>
 internal sealed class LogScanner
 {
     /// <summary>How many bytes of a spare file are searched for evidence that the file was in use.</summary>
@@ -74,8 +92,15 @@ internal sealed class LogScanner
     private readonly List<long> _sequences;
     private bool _passedDurableEnd;
 
-    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, ReplayBuffer? replayBuffer,
-        DataKeys keys)
+    private LogScanner(
+        IFileSystem files,
+        string directory,
+        ClusterId cluster,
+        DurableLogEnd durable,
+        long wantedAfter,
+        ReplayBuffer? replayBuffer,
+        DataKeys keys
+    )
     {
         _keys = keys;
         _files = files;
@@ -89,16 +114,27 @@ internal sealed class LogScanner
     }
 
     /// <summary>Reads all segments.</summary>
-    /// <param name="wantedAfter">Only batches after this index are kept; earlier batches are validated and then discarded.</param>
+    /// <param name="wantedAfter">
+    /// Only batches after this index are kept; earlier batches are validated and then discarded.
+    /// </param>
     /// <param name="maxTerm">The node's term.</param>
     /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
-    /// <param name="replayBuffer">Delivers committed entries during the scan. Without a replay buffer, all batches after the index
-    /// <paramref name="wantedAfter"/> stay in memory.</param>
+    /// <param name="replayBuffer">Delivers committed entries during the scan. Without a replay buffer, all batches
+    /// after the index <paramref name="wantedAfter"/> stay in memory.</param>
     /// <exception cref="DataDirectoryException">Durable data is damaged or missing, or needs a missing key.</exception>
     internal static ScannedLog Scan(
-        IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
-        CachedLogScan? earlier = null, ReplayBuffer? replayBuffer = null, DataKeys? keys = null)
+        IFileSystem files,
+        string directory,
+        ClusterId cluster,
+        DurableLogEnd durable,
+        long wantedAfter,
+        long maxTerm,
+        long markStepBytes,
+        CachedLogScan? earlier = null,
+        ReplayBuffer? replayBuffer = null,
+        DataKeys? keys = null
+    )
     {
         LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer, keys ?? DataKeys.None);
         List<(long Sequence, SegmentHeader Header, uint Crc)> started = scanner.FindSegmentsInUse();
@@ -116,7 +152,11 @@ internal sealed class LogScanner
         {
             log = new ScannedLog
             {
-                Replay = new LogReplay(started.Count > 0 ? started[0].Header.Before : EntryId.Zero, maxTerm, markStepBytes),
+                Replay = new LogReplay(
+                    started.Count > 0 ? started[0].Header.Before : EntryId.Zero,
+                    maxTerm,
+                    markStepBytes
+                ),
                 End = DurableLogEndFile.Beginning.Position,
                 ReadBy = (durable, maxTerm),
             };
@@ -139,8 +179,10 @@ internal sealed class LogScanner
         return log;
     }
 
-    /// <summary>Finds the segments in use. The segments in use have valid headers and consecutive numbers, and one of them contains the end of the log's
-    /// durable part.</summary>
+    /// <summary>
+    /// Finds the segments in use. The segments in use have valid headers and consecutive numbers, and one of them
+    /// contains the end of the log's durable part.
+    /// </summary>
     private List<(long Sequence, SegmentHeader Header, uint Crc)> FindSegmentsInUse()
     {
         List<(long Sequence, SegmentHeader Header, uint Crc)> run = [];
@@ -152,7 +194,13 @@ internal sealed class LogScanner
 
         if (run.Count == 0 && _durable.Position.OffsetBytes > 0)
         {
-            throw Corrupt(anchor, 0, _sequences.Contains(anchor) ? "the header of a segment in use is damaged" : "a segment in use is missing");
+            throw Corrupt(
+                anchor,
+                0,
+                _sequences.Contains(anchor)
+                    ? "the header of a segment in use is damaged"
+                    : "a segment in use is missing"
+            );
         }
 
         for (long sequence = anchor + 1; run.Count > 0 && ReadHeader(sequence) is { } found; sequence++)
@@ -166,7 +214,13 @@ internal sealed class LogScanner
         {
             if (ReadHeader(sequence) is not null)
             {
-                throw Corrupt(last + 1, 0, _sequences.Contains(last + 1) ? "the header of a segment in use is damaged" : "a segment in use is missing");
+                throw Corrupt(
+                    last + 1,
+                    0,
+                    _sequences.Contains(last + 1)
+                        ? "the header of a segment in use is damaged"
+                        : "a segment in use is missing"
+                );
             }
         }
 
@@ -181,23 +235,36 @@ internal sealed class LogScanner
         }
 
         using SegmentReader reader = new(_files, _directory, sequence, _keys, SegmentHeader.Bytes);
-        if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out ushort format))
+        if (
+            !SegmentHeader.TryDecode(
+                reader.Peek(0, SegmentHeader.Bytes),
+                out SegmentHeader header,
+                out uint crc,
+                out ushort format
+            )
+        )
         {
             return null;
         }
 
         if (format != SegmentHeader.KnownFormat)
         {
-            throw new DataDirectoryException(reader.Path, 0,
+            throw new DataDirectoryException(
+                reader.Path,
+                0,
                 $"the segment has format {format}, but this version reads only format {SegmentHeader.KnownFormat}. Start the version of RaftStore that "
-                + $"wrote it, or a newer one");
+                    + $"wrote it, or a newer one"
+            );
         }
 
         if (header.Cluster != _cluster)
         {
-            throw new DataDirectoryException(reader.Path, 0,
+            throw new DataDirectoryException(
+                reader.Path,
+                0,
                 $"the segment belongs to cluster {header.Cluster}, but this directory to cluster {_cluster}: files of two nodes were mixed. Put back "
-                + $"the ones that belong here");
+                    + $"the ones that belong here"
+            );
         }
 
         return header.Sequence == sequence ? (header, crc) : null;
@@ -207,11 +274,21 @@ internal sealed class LogScanner
     {
         LogMetadata extent = log.Replay.Extent;
         bool isFirst = log.Segments.Count == 0;
-        if (!isFirst && (header.Chain != log.Chain || header.PreviousEndBytes != log.End.OffsetBytes || header.Before != extent.Last))
+        if (
+            !isFirst
+            && (
+                header.Chain != log.Chain
+                || header.PreviousEndBytes != log.End.OffsetBytes
+                || header.Before != extent.Last
+            )
+        )
         {
-            throw Corrupt(header.Sequence, 0,
+            throw Corrupt(
+                header.Sequence,
+                0,
                 $"the segment does not continue the one before it, which ends at entry {extent.Last}, offset {log.End.OffsetBytes}: it names entry "
-                + $"{header.Before}, offset {header.PreviousEndBytes}");
+                    + $"{header.Before}, offset {header.PreviousEndBytes}"
+            );
         }
 
         using SegmentReader reader = new(_files, _directory, header.Sequence, _keys);
@@ -225,13 +302,20 @@ internal sealed class LogScanner
         FollowChain(log, reader, next);
     }
 
-    /// <summary>Whether this scan can resume where the earlier scan ended. To resume, the term, the epoch and the scanned segments must be unchanged, and the
-    /// durable part of the log must not have shrunk.</summary>
-    private bool CanResume(CachedLogScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
+    /// <summary>
+    /// Whether this scan can resume where the earlier scan ended. To resume, the term, the epoch and the scanned
+    /// segments must be unchanged, and the durable part of the log must not have shrunk.
+    /// </summary>
+    private bool CanResume(
+        CachedLogScan earlier,
+        List<(long Sequence, SegmentHeader Header, uint Crc)> started,
+        long maxTerm
+    )
     {
         List<LogSegment> segments = earlier.Log.Segments;
         (DurableLogEnd durable, long term) = earlier.Log.ReadBy;
-        bool isBefore = durable.Epoch == _durable.Epoch && (durable == _durable || _durable.Position >= earlier.Log.End);
+        bool isBefore =
+            durable.Epoch == _durable.Epoch && (durable == _durable || _durable.Position >= earlier.Log.End);
         if (segments.Count == 0 || segments.Count > started.Count || term != maxTerm || !isBefore)
         {
             return false;
@@ -239,10 +323,13 @@ internal sealed class LogScanner
 
         for (int i = 0; i < segments.Count; i++)
         {
-            // The earlier scan read all segments completely, except the last one. In the last segment, only the part that was already scanned must be
-            // unchanged, because this scan reads the rest.
+            // The earlier scan read all segments completely, except the last one. In the last segment, only the part
+            // that was already scanned must be unchanged, because this scan reads the rest.
             long readBytes = i + 1 < segments.Count ? long.MaxValue : earlier.Log.End.OffsetBytes;
-            if (segments[i].Sequence != started[i].Sequence || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes))
+            if (
+                segments[i].Sequence != started[i].Sequence
+                || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes)
+            )
             {
                 return false;
             }
@@ -270,8 +357,19 @@ internal sealed class LogScanner
     private void FollowChain(ScannedLog log, SegmentReader reader, SegmentHeader? next)
     {
         RecordScanResult found;
-        while ((found = RecordReader.Read(reader, log.End, log.Chain, log.Epoch, _durable.Epoch, _wantedAfter,
-            out ScannedRecord record)) == RecordScanResult.Record)
+        while (
+            (
+                found = RecordReader.Read(
+                    reader,
+                    log.End,
+                    log.Chain,
+                    log.Epoch,
+                    _durable.Epoch,
+                    _wantedAfter,
+                    out ScannedRecord record
+                )
+            ) == RecordScanResult.Record
+        )
         {
             Take(log, log.Segments[^1], record);
             log.Epoch = record.Header.Epoch;
@@ -314,11 +412,17 @@ internal sealed class LogScanner
         PassDurableEnd(log);
     }
 
-    /// <summary>Decides why the chain of records stopped at <see cref="ScannedLog.End"/>: a clean end, a torn write or corruption.</summary>
+    /// <summary>
+    /// Decides why the chain of records stopped at <see cref="ScannedLog.End"/>: a clean end, a torn write or
+    /// corruption.
+    /// </summary>
     private void EndSegment(ScannedLog log, SegmentReader reader, RecordScanResult found, SegmentHeader? next)
     {
-        // Every segment but the last was synced completely. Any bytes after the records of a synced segment are left over from the file's previous use.
-        TailScanResult evidence = next is null ? TailScanResult.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch) : default;
+        // Every segment but the last was synced completely. Any bytes after the records of a synced segment are left
+        // over from the file's previous use.
+        TailScanResult evidence = next is null
+            ? TailScanResult.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch)
+            : default;
         LogPosition proven = next?.ProvenDurable ?? Later(_durable.Position, evidence.ProvenDurable);
         switch (WalRecoveryTable.Decide(found, log.End < proven))
         {
@@ -327,9 +431,18 @@ internal sealed class LogScanner
                 log.TornBytes += next is not null ? 0 : TornBytes(reader, log.End.OffsetBytes, found, evidence);
                 return;
             case RecoveryVerdict.Corrupt:
-                throw Corrupt(log.End.Segment, log.End.OffsetBytes, $"{WalRecoveryTable.RuleFor(found).What} (the log was durable up to {proven})");
+                throw Corrupt(
+                    log.End.Segment,
+                    log.End.OffsetBytes,
+                    $"{WalRecoveryTable.RuleFor(found).What} (the log was durable up to {proven})"
+                );
             case RecoveryVerdict.Unsupported:
-                throw new DataDirectoryException(reader.Path, log.End.OffsetBytes, WalRecoveryTable.RuleFor(found).What, WalDirectory.Advice);
+                throw new DataDirectoryException(
+                    reader.Path,
+                    log.End.OffsetBytes,
+                    WalRecoveryTable.RuleFor(found).What,
+                    WalDirectory.Advice
+                );
             default:
                 throw new InvalidOperationException($"{found} cannot be accepted where the chain ends");
         }
@@ -337,7 +450,8 @@ internal sealed class LogScanner
 
     private static long TornBytes(SegmentReader reader, long endBytes, RecordScanResult found, TailScanResult evidence)
     {
-        long least = found == RecordScanResult.DamagedHeader ? Math.Min(RecordHeader.Bytes, reader.LengthBytes - endBytes) : 0;
+        long least =
+            found == RecordScanResult.DamagedHeader ? Math.Min(RecordHeader.Bytes, reader.LengthBytes - endBytes) : 0;
         return Math.Max(least, evidence.TornEndBytes - endBytes);
     }
 
@@ -354,17 +468,26 @@ internal sealed class LogScanner
     {
         if (!_passedDurableEnd)
         {
-            throw Corrupt(_durable.Position.Segment, _durable.Position.OffsetBytes,
-                "the log was durable up to here, but no record with the recorded checksum ends here");
+            throw Corrupt(
+                _durable.Position.Segment,
+                _durable.Position.OffsetBytes,
+                "the log was durable up to here, but no record with the recorded checksum ends here"
+            );
         }
 
         if (log.Segments.Count > 0 && log.End < _durable.Position)
         {
-            throw Corrupt(log.End.Segment, log.End.OffsetBytes, $"the log ends here, but it was durable up to {_durable.Position}");
+            throw Corrupt(
+                log.End.Segment,
+                log.End.OffsetBytes,
+                $"the log ends here, but it was durable up to {_durable.Position}"
+            );
         }
     }
 
-    /// <summary>Checks whether the first spare file was ever in use. A segment with a corrupt header looks like a spare file.</summary>
+    /// <summary>
+    /// Checks whether the first spare file was ever in use. A segment with a corrupt header looks like a spare file.
+    /// </summary>
     private void CheckSpares(ScannedLog log, CachedLogScan? earlier)
     {
         if (log.Spares.Count == 0)
@@ -373,7 +496,11 @@ internal sealed class LogScanner
         }
 
         long spare = log.Spares[0];
-        if (earlier is not { } same || log.Spare.Sequence != spare || !same.IsUnchanged(WalDirectory.SegmentPath(_directory, spare), long.MaxValue))
+        if (
+            earlier is not { } same
+            || log.Spare.Sequence != spare
+            || !same.IsUnchanged(WalDirectory.SegmentPath(_directory, spare), long.MaxValue)
+        )
         {
             using SegmentReader reader = new(_files, _directory, spare, _keys);
             log.Spare = (spare, TailScanResult.Collect(reader, 0, SpareEvidenceBytes, _durable.Epoch));
@@ -389,6 +516,6 @@ internal sealed class LogScanner
 
     private static LogPosition Later(LogPosition left, LogPosition right) => left > right ? left : right;
 
-    private DataDirectoryException Corrupt(long sequence, long offsetBytes, string what)
-        => WalDirectory.Damage(WalDirectory.SegmentPath(_directory, sequence), offsetBytes, what);
+    private DataDirectoryException Corrupt(long sequence, long offsetBytes, string what) =>
+        WalDirectory.Damage(WalDirectory.SegmentPath(_directory, sequence), offsetBytes, what);
 }

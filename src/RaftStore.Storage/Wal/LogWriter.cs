@@ -4,30 +4,54 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>The log writer's report to the event loop.</summary>
-/// <param name="Token">Identifies the newest persist request that is durable; all earlier requests are durable too.</param>
+/// <param name="Token">
+/// Identifies the newest persist request that is durable; all earlier requests are durable too.
+/// </param>
 /// <param name="ReservedBytes">Bytes that can be written without asking the file system for more space.</param>
-/// <param name="IsPreallocating">True while a spare segment is being created, so more space will soon be available.</param>
+/// <param name="IsPreallocating">
+/// True while a spare segment is being created, so more space will soon be available.
+/// </param>
 /// <param name="LogBytes">Bytes of records that no snapshot covers; 0 while a purge is pending.</param>
-/// <param name="SyncMicroseconds">How long the write and the sync took; 0 if this report only announces a change in disk space.</param>
-public readonly record struct LogCompletion(PersistToken Token, long ReservedBytes, bool IsPreallocating, long LogBytes, long SyncMicroseconds);
+/// <param name="SyncMicroseconds">
+/// How long the write and the sync took; 0 if this report only announces a change in disk space.
+/// </param>
+public readonly record struct LogCompletion(
+    PersistToken Token,
+    long ReservedBytes,
+    bool IsPreallocating,
+    long LogBytes,
+    long SyncMicroseconds
+);
 
-/// <summary>Group commit: takes everything in the queue, writes it, syncs once and reports once. Any thread may use this class, but only one thread at a time
-/// may call <see cref="RunOnce"/>.</summary>
+/// <summary>
+/// Group commit: takes everything in the queue, writes it, syncs once and reports once. Any thread may use this class,
+/// but only one thread at a time may call <see cref="RunOnce"/>.
+/// </summary>
 public sealed class LogWriter
 {
-    /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower's unacknowledged entries are bounded by
-    /// the leader's in-flight window. The queue can approach its size limit only if there is a bug.</summary>
+    /// <summary>
+    /// Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower's
+    /// unacknowledged entries are bounded by the leader's in-flight window. The queue can approach its size limit only
+    /// if there is a bug.
+    /// </summary>
     private const long MaxQueuedBytes = 1L << 30;
 
-    /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Each attempt to create a spare briefly uses up the
-    /// remaining free space, so attempts must be infrequent.</summary>
+    /// <summary>
+    /// The delay before retrying to create a spare segment on a full disk, in microseconds. Each attempt to create a
+    /// spare briefly uses up the remaining free space, so attempts must be infrequent.
+    /// </summary>
     private const long SpareRetryMicroseconds = 1_000_000;
 
-    /// <summary>Maximum bytes per sync. Limiting the bytes per sync keeps each sync short, so that a slow disk is not mistaken for a hung disk.</summary>
+    /// <summary>
+    /// Maximum bytes per sync. Limiting the bytes per sync keeps each sync short, so that a slow disk is not mistaken
+    /// for a hung disk.
+    /// </summary>
     private const long MaxSyncBytes = 4 << 20;
 
-    /// <summary>How often a busy log checks that the node's files are at their paths, in microseconds. A check before every sync would slow down each
-    /// write.</summary>
+    /// <summary>
+    /// How often a busy log checks that the node's files are at their paths, in microseconds. A check before every sync
+    /// would slow down each write.
+    /// </summary>
     private const long FileCheckMicroseconds = 100_000;
 
     private readonly WriteAheadLog _log;
@@ -55,7 +79,10 @@ public sealed class LogWriter
     private long _reservedBytes;
     private long _logBytes;
 
-    /// <summary>Creates a writer for a log. The <paramref name="microseconds"/> callback must return the time of a monotonic clock.</summary>
+    /// <summary>
+    /// Creates a writer for a log. The <paramref name="microseconds"/> callback must return the time of a monotonic
+    /// clock.
+    /// </summary>
     public LogWriter(WriteAheadLog log, Func<long> microseconds)
     {
         _log = log;
@@ -68,8 +95,10 @@ public sealed class LogWriter
     /// <summary>Reads the log while it is being written.</summary>
     public LogReader Reader => _log.Reader;
 
-    /// <summary>The guard of the node's files; null for none. <see cref="RunOnce"/> lets it check them, so call that method regularly even without work.
-    /// Nothing is written or reported while files are lost.</summary>
+    /// <summary>
+    /// The guard of the node's files; null for none. <see cref="RunOnce"/> lets it check them, so call that method
+    /// regularly even without work. Nothing is written or reported while files are lost.
+    /// </summary>
     public GuardedFileSystem? Files { get; init; }
 
     /// <summary>True if <see cref="RunOnce"/> has something to do.</summary>
@@ -87,22 +116,30 @@ public sealed class LogWriter
     /// <summary>The size of a segment. The log grows by this many bytes at a time.</summary>
     public int SegmentBytes => _log.SegmentBytes;
 
-    /// <summary>Bytes that can be written without asking the file system for more space. The value is set when the log is opened, and then follows
-    /// <see cref="LogCompletion.ReservedBytes"/>.</summary>
+    /// <summary>
+    /// Bytes that can be written without asking the file system for more space. The value is set when the log is
+    /// opened, and then follows <see cref="LogCompletion.ReservedBytes"/>.
+    /// </summary>
     public long ReservedBytes => Volatile.Read(ref _reservedBytes);
 
-    /// <summary>True while a spare segment is being created. The value is set when the log is opened, and then follows
-    /// <see cref="LogCompletion.IsPreallocating"/>.</summary>
+    /// <summary>
+    /// True while a spare segment is being created. The value is set when the log is opened, and then follows
+    /// <see cref="LogCompletion.IsPreallocating"/>.
+    /// </summary>
     public bool IsPreallocating => Volatile.Read(ref _isPreallocating);
 
-    /// <summary>Bytes of records that no snapshot covers. The value is set when the log is opened, and then follows
-    /// <see cref="LogCompletion.LogBytes"/>.</summary>
+    /// <summary>
+    /// Bytes of records that no snapshot covers. The value is set when the log is opened, and then follows
+    /// <see cref="LogCompletion.LogBytes"/>.
+    /// </summary>
     public long LogBytes => Volatile.Read(ref _logBytes);
 
     /// <summary>Free bytes on the log's disk. The call does no disk I/O.</summary>
     public long FreeBytes => _log.FreeBytes;
 
-    /// <summary>While true, the log releases as much disk space as it can, because a snapshot needs the space.</summary>
+    /// <summary>
+    /// While true, the log releases as much disk space as it can, because a snapshot needs the space.
+    /// </summary>
     public bool ReleasesSpace
     {
         set
@@ -121,12 +158,13 @@ public sealed class LogWriter
         set => Volatile.Write(ref _minFreeBytes, value);
     }
 
-    private bool HasWorkLocked => Files?.Loss is null ? _queue.Count > 0 || _checkpoint is not null || HasHousekeepingLocked : IsFileCheckDue;
+    private bool HasWorkLocked =>
+        Files?.Loss is null ? _queue.Count > 0 || _checkpoint is not null || HasHousekeepingLocked : IsFileCheckDue;
 
     private bool IsFileCheckDue => _microseconds() >= Volatile.Read(ref _nextFileCheck);
 
-    private bool HasHousekeepingLocked => _purgeIndex > 0 || _mustRelease
-        || (_wantsSpare && _microseconds() >= _spareNotBefore);
+    private bool HasHousekeepingLocked =>
+        _purgeIndex > 0 || _mustRelease || (_wantsSpare && _microseconds() >= _spareNotBefore);
 
     /// <summary>Queues a request and wakes the thread in <see cref="WaitForWork"/>.</summary>
     public void Enqueue(PersistRequest request)
@@ -135,15 +173,20 @@ public sealed class LogWriter
         lock (_gate)
         {
             _queuedBytes += bytes;
-            Invariant.Check(_queuedBytes <= MaxQueuedBytes, $"{_queuedBytes} bytes wait for the log writer, but the limit is {MaxQueuedBytes}");
+            Invariant.Check(
+                _queuedBytes <= MaxQueuedBytes,
+                $"{_queuedBytes} bytes wait for the log writer, but the limit is {MaxQueuedBytes}"
+            );
             _queue.Add(request);
             _newestToken = request.Token;
             WakeLocked();
         }
     }
 
-    /// <summary>Queues a state hash checkpoint for writing, and drops any checkpoint that is still queued. The checkpoint is written after all earlier
-    /// requests, so it never refers to an entry that is not yet in the log.</summary>
+    /// <summary>
+    /// Queues a state hash checkpoint for writing, and drops any checkpoint that is still queued. The checkpoint is
+    /// written after all earlier requests, so it never refers to an entry that is not yet in the log.
+    /// </summary>
     public void Enqueue(Checkpoint checkpoint)
     {
         lock (_gate)
@@ -153,10 +196,15 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Asks for a purge of the entries up to <paramref name="index"/>, which a snapshot covers. The purge waits until all queued requests are written,
-    /// because they may append or replace entries that are to be purged.</summary>
+    /// <summary>
+    /// Asks for a purge of the entries up to <paramref name="index"/>, which a snapshot covers. The purge waits until
+    /// all queued requests are written, because they may append or replace entries that are to be purged.
+    /// </summary>
     /// <param name="index">The snapshot's last entry.</param>
-    /// <param name="neededAfter">Entries after this index are kept for lagging followers, up to a size limit; see <see cref="WriteAheadLog.Purge"/>.</param>
+    /// <param name="neededAfter">
+    /// Entries after this index are kept for lagging followers, up to a size limit; see
+    /// <see cref="WriteAheadLog.Purge"/>.
+    /// </param>
     public void RequestPurge(long index, long neededAfter = long.MaxValue)
     {
         lock (_gate)
@@ -195,9 +243,15 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Writes and syncs the oldest queued requests, up to a size limit. If the queue is empty, runs the next housekeeping step.</summary>
-    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available disk space, a completion is returned to notify callers that
-    /// are waiting for space. A completion that only reports disk space repeats the previous persist token.</returns>
+    /// <summary>
+    /// Writes and syncs the oldest queued requests, up to a size limit. If the queue is empty, runs the next
+    /// housekeeping step.
+    /// </summary>
+    /// <returns>
+    /// Null if there was nothing to write or report. If housekeeping changed the available disk space, a completion is
+    /// returned to notify callers that are waiting for space. A completion that only reports disk space repeats the
+    /// previous persist token.
+    /// </returns>
     /// <exception cref="StorageIoException">A write or a sync failed: the node must stop (exit code 4).</exception>
     public LogCompletion? RunOnce()
     {
@@ -241,7 +295,8 @@ public sealed class LogWriter
             _log.ReleaseSpace();
         }
 
-        // Prepare the spare segment before writing to the log. Preparing the spare after the write would delay reporting that the entries are durable.
+        // Prepare the spare segment before writing to the log. Preparing the spare after the write would delay
+        // reporting that the entries are durable.
         if (_taken.Count == 0 ? _log.WantsSpare : _log.IsSpareLate)
         {
             PrepareSpare();
@@ -260,7 +315,15 @@ public sealed class LogWriter
         }
 
         bool changed = Publish();
-        return wrote || changed ? new LogCompletion(_lastToken, ReservedBytes, IsPreallocating, LogBytes, wrote ? _microseconds() - start : 0) : null;
+        return wrote || changed
+            ? new LogCompletion(
+                _lastToken,
+                ReservedBytes,
+                IsPreallocating,
+                LogBytes,
+                wrote ? _microseconds() - start : 0
+            )
+            : null;
     }
 
     private static long BytesOf(PersistRequest request)
@@ -327,7 +390,8 @@ public sealed class LogWriter
 
         if (!_log.PrepareSpare(Volatile.Read(ref _minFreeBytes)))
         {
-            // The disk is full: release the entries retained for followers. Followers that need the released entries will get a snapshot.
+            // The disk is full: release the entries retained for followers. Followers that need the released entries
+            // will get a snapshot.
             _log.ReleaseSpace();
             _isDiskFull = _log.WantsSpare;
             _spareNotBefore = now + (_isDiskFull ? SpareRetryMicroseconds : 0);
@@ -339,7 +403,8 @@ public sealed class LogWriter
     {
         long reservedBytes = _log.ReservedBytes;
 
-        // Entries that are about to be purged are already in a snapshot, so their size must not trigger another snapshot.
+        // Entries that are about to be purged are already in a snapshot, so their size must not trigger another
+        // snapshot.
         long purgeIndex;
         lock (_gate)
         {
@@ -349,8 +414,8 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // After the disk has filled up, it counts as full until a whole spare segment has been written. Freeing some space is not enough, because a segment may
-        // still not fit.
+        // After the disk has filled up, it counts as full until a whole spare segment has been written. Freeing some
+        // space is not enough, because a segment may still not fit.
         _isDiskFull &= wantsSpare;
         bool isPreallocating = wantsSpare && !_isDiskFull;
         bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;

@@ -2,10 +2,14 @@ using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Encrypts and decrypts the bodies of log records. Each segment has its own key, which keeps the number of random nonces under one key far below
-/// GCM's limit. Not thread-safe.</summary>
-/// <remarks>The body is the key's id (a u32), and then the batch as a message of <see cref="Cipher"/>. The associated data is the record's header, encoded
-/// with zero as the body's checksum.</remarks>
+/// <summary>
+/// Encrypts and decrypts the bodies of log records. Each segment has its own key, which keeps the number of random
+/// nonces under one key far below GCM's limit. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// The body is the key's id (a u32), and then the batch as a message of <see cref="Cipher"/>. The associated data is
+/// the record's header, encoded with zero as the body's checksum.
+/// </remarks>
 internal sealed class RecordCipher(DataKeys keys) : IDisposable
 {
     internal const int OverheadBytes = sizeof(uint) + Cipher.OverheadBytes;
@@ -32,7 +36,9 @@ internal sealed class RecordCipher(DataKeys keys) : IDisposable
         return body;
     }
 
-    /// <summary>Returns a record's batch, which is valid until the next call. It is empty if the record is not authentic.</summary>
+    /// <summary>
+    /// Returns a record's batch, which is valid until the next call. It is empty if the record is not authentic.
+    /// </summary>
     /// <param name="path">The segment's path, for messages.</param>
     /// <exception cref="Files.DataDirectoryException">The record's key is missing.</exception>
     internal ReadOnlySpan<byte> Decrypt(RecordHeader header, ReadOnlySpan<byte> body, string path)
@@ -47,7 +53,9 @@ internal sealed class RecordCipher(DataKeys keys) : IDisposable
         Span<byte> associatedData = stackalloc byte[RecordHeader.Bytes];
         (header with { BodyCrc = 0 }).Encode(associatedData);
         Span<byte> batch = BufferOf(body.Length - OverheadBytes);
-        return CipherFor(key, header.Position.Segment).TryDecrypt(body[sizeof(uint)..], associatedData, batch) ? batch : [];
+        return CipherFor(key, header.Position.Segment).TryDecrypt(body[sizeof(uint)..], associatedData, batch)
+            ? batch
+            : [];
     }
 
     private Cipher CipherFor(DataKeyId key, long segment)

@@ -6,14 +6,21 @@ internal enum RecordKind : byte
     /// <summary>The record's body is an encoded batch of entries, stored byte for byte.</summary>
     Batch = 1,
 
-    /// <summary>Truncates entries that conflict with the leader's. The record's body is the id of the last entry that is kept.</summary>
+    /// <summary>
+    /// Truncates entries that conflict with the leader's. The record's body is the id of the last entry that is kept.
+    /// </summary>
     Truncate = 2,
 
-    /// <summary>Discards all entries, so that the log continues after a snapshot's last entry. The record's body is the id of the snapshot's last
-    /// entry.</summary>
+    /// <summary>
+    /// Discards all entries, so that the log continues after a snapshot's last entry. The record's body is the id of
+    /// the snapshot's last entry.
+    /// </summary>
     Reset = 3,
 
-    /// <summary>A batch in the format of <see cref="RecordCipher"/>. <see cref="RecordReader"/> decrypts it, and reports it as a <see cref="Batch"/>.</summary>
+    /// <summary>
+    /// A batch in the format of <see cref="RecordCipher"/>. <see cref="RecordReader"/> decrypts it, and reports it as a
+    /// <see cref="Batch"/>.
+    /// </summary>
     EncryptedBatch = 4,
 }
 
@@ -37,7 +44,15 @@ internal enum RecordKind : byte
 /// An entry id as a body: <c>i64 index | i64 term</c>.
 /// </remarks>
 internal readonly record struct RecordHeader(
-    uint Chain, LogPosition Position, RecordKind Kind, uint Epoch, uint BodyBytes, uint BodyCrc, long CommitIndex, LogPosition ProvenDurable)
+    uint Chain,
+    LogPosition Position,
+    RecordKind Kind,
+    uint Epoch,
+    uint BodyBytes,
+    uint BodyCrc,
+    long CommitIndex,
+    LogPosition ProvenDurable
+)
 {
     internal const int Bytes = 64;
     internal const int EntryIdBytes = 16;
@@ -66,13 +81,16 @@ internal readonly record struct RecordHeader(
         return crc;
     }
 
-    /// <summary>True if the segment and offset fields of the header match the given position. The checksum is not verified.</summary>
-    internal static bool ClaimsPosition(ReadOnlySpan<byte> source, LogPosition position)
-        => BinaryPrimitives.ReadInt64LittleEndian(source[8..]) == position.Segment
-            && BinaryPrimitives.ReadInt64LittleEndian(source[16..]) == position.OffsetBytes;
+    /// <summary>
+    /// True if the segment and offset fields of the header match the given position. The checksum is not verified.
+    /// </summary>
+    internal static bool ClaimsPosition(ReadOnlySpan<byte> source, LogPosition position) =>
+        BinaryPrimitives.ReadInt64LittleEndian(source[8..]) == position.Segment
+        && BinaryPrimitives.ReadInt64LittleEndian(source[16..]) == position.OffsetBytes;
 
     /// <summary>Reads the epoch field of a record header without verifying the checksum.</summary>
-    internal static uint ClaimedEpoch(ReadOnlySpan<byte> source) => BinaryPrimitives.ReadUInt32LittleEndian(source[28..]);
+    internal static uint ClaimedEpoch(ReadOnlySpan<byte> source) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(source[28..]);
 
     /// <summary>Reads a header from any position.</summary>
     /// <returns>False if the header's checksum does not match.</returns>
@@ -83,13 +101,20 @@ internal readonly record struct RecordHeader(
         header = intact
             ? new RecordHeader(
                 BinaryPrimitives.ReadUInt32LittleEndian(source[4..]),
-                new LogPosition(BinaryPrimitives.ReadInt64LittleEndian(source[8..]), BinaryPrimitives.ReadInt64LittleEndian(source[16..])),
+                new LogPosition(
+                    BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
+                    BinaryPrimitives.ReadInt64LittleEndian(source[16..])
+                ),
                 (RecordKind)source[24],
                 BinaryPrimitives.ReadUInt32LittleEndian(source[28..]),
                 BinaryPrimitives.ReadUInt32LittleEndian(source[32..]),
                 BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),
                 BinaryPrimitives.ReadInt64LittleEndian(source[40..]),
-                new LogPosition(BinaryPrimitives.ReadInt64LittleEndian(source[48..]), BinaryPrimitives.ReadInt64LittleEndian(source[56..])))
+                new LogPosition(
+                    BinaryPrimitives.ReadInt64LittleEndian(source[48..]),
+                    BinaryPrimitives.ReadInt64LittleEndian(source[56..])
+                )
+            )
             : default;
         return intact;
     }
@@ -101,6 +126,6 @@ internal readonly record struct RecordHeader(
         BinaryPrimitives.WriteInt64LittleEndian(target[8..], id.Term);
     }
 
-    internal static EntryId DecodeEntryId(ReadOnlySpan<byte> source)
-        => new(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
+    internal static EntryId DecodeEntryId(ReadOnlySpan<byte> source) =>
+        new(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
 }

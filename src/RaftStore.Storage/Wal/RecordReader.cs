@@ -6,7 +6,13 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Entries">The range of entries, if the record holds a batch.</param>
 /// <param name="Batch">The batch, if the caller asked to keep it.</param>
 /// <param name="EntryId">The entry id that the record contains, if the record truncates or resets the log.</param>
-internal readonly record struct ScannedRecord(RecordHeader Header, uint Crc, EntryRange Entries, EntryBatch? Batch, EntryId EntryId)
+internal readonly record struct ScannedRecord(
+    RecordHeader Header,
+    uint Crc,
+    EntryRange Entries,
+    EntryBatch? Batch,
+    EntryId EntryId
+)
 {
     /// <summary>The distance from the start of this record to the next record.</summary>
     internal long LengthBytes => RecordHeader.RecordBytes(Header.BodyBytes);
@@ -23,8 +29,15 @@ internal static class RecordReader
     /// <param name="maxEpoch">The epoch of the last process that wrote to the log.</param>
     /// <param name="wantedAfter">Batches that end at or before this index are validated and then discarded.</param>
     /// <param name="record">Receives the record, if an intact record was found.</param>
-    internal static RecordScanResult Read(SegmentReader reader, LogPosition position, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
-        out ScannedRecord record)
+    internal static RecordScanResult Read(
+        SegmentReader reader,
+        LogPosition position,
+        uint chain,
+        uint minEpoch,
+        uint maxEpoch,
+        long wantedAfter,
+        out ScannedRecord record
+    )
     {
         record = default;
         ReadOnlySpan<byte> source = reader.Peek(position.OffsetBytes, RecordHeader.Bytes);
@@ -35,7 +48,8 @@ internal static class RecordReader
 
         if (!RecordHeader.TryDecode(source, out RecordHeader header, out uint crc))
         {
-            bool isLastProcess = RecordHeader.ClaimsPosition(source, position) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
+            bool isLastProcess =
+                RecordHeader.ClaimsPosition(source, position) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
             return isLastProcess ? RecordScanResult.DamagedHeader : RecordScanResult.Stale;
         }
 
@@ -44,7 +58,10 @@ internal static class RecordReader
             return RecordScanResult.Stale;
         }
 
-        bool isValid = header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= position
+        bool isValid =
+            header.Epoch <= maxEpoch
+            && header.CommitIndex >= 0
+            && header.ProvenDurable <= position
             && header.Kind switch
             {
                 RecordKind.Batch => IsBatchLength(header.BodyBytes),
@@ -66,19 +83,38 @@ internal static class RecordReader
         };
     }
 
-    private static bool IsBatchLength(long bytes) => bytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes;
+    private static bool IsBatchLength(long bytes) =>
+        bytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes;
 
-    /// <summary>Only the checksum of the ciphertext can show a torn write. A record that passes it was written completely.</summary>
-    private static RecordScanResult ReadEncryptedBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)
+    /// <summary>
+    /// Only the checksum of the ciphertext can show a torn write. A record that passes it was written completely.
+    /// </summary>
+    private static RecordScanResult ReadEncryptedBatch(
+        SegmentReader reader,
+        RecordHeader header,
+        uint crc,
+        long wantedAfter,
+        out ScannedRecord record
+    )
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.PeekAll(header.Position.OffsetBytes + RecordHeader.Bytes, (int)header.BodyBytes);
+        ReadOnlySpan<byte> body = reader.PeekAll(
+            header.Position.OffsetBytes + RecordHeader.Bytes,
+            (int)header.BodyBytes
+        );
         if (body.Length < header.BodyBytes || Crc32C.Compute(body) != header.BodyCrc)
         {
             return RecordScanResult.DamagedBody;
         }
 
-        if (!EntryBatch.TryCopy(reader.Cipher.Decrypt(header, body, reader.Path), wantedAfter, out EntryRange entries, out EntryBatch? batch))
+        if (
+            !EntryBatch.TryCopy(
+                reader.Cipher.Decrypt(header, body, reader.Path),
+                wantedAfter,
+                out EntryRange entries,
+                out EntryBatch? batch
+            )
+        )
         {
             return RecordScanResult.NotAuthentic;
         }
@@ -87,10 +123,19 @@ internal static class RecordReader
         return RecordScanResult.Record;
     }
 
-    private static RecordScanResult ReadBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)
+    private static RecordScanResult ReadBatch(
+        SegmentReader reader,
+        RecordHeader header,
+        uint crc,
+        long wantedAfter,
+        out ScannedRecord record
+    )
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.PeekAll(header.Position.OffsetBytes + RecordHeader.Bytes, (int)header.BodyBytes);
+        ReadOnlySpan<byte> body = reader.PeekAll(
+            header.Position.OffsetBytes + RecordHeader.Bytes,
+            (int)header.BodyBytes
+        );
         if (body.Length < header.BodyBytes || BinaryPrimitives.ReadUInt32LittleEndian(body) != header.BodyCrc)
         {
             return RecordScanResult.DamagedBody;
@@ -98,17 +143,27 @@ internal static class RecordReader
 
         if (!EntryBatch.TryCopy(body, wantedAfter, out EntryRange entries, out EntryBatch? batch))
         {
-            return Crc32C.Compute(body[sizeof(uint)..]) == header.BodyCrc ? RecordScanResult.Unknown : RecordScanResult.DamagedBody;
+            return Crc32C.Compute(body[sizeof(uint)..]) == header.BodyCrc
+                ? RecordScanResult.Unknown
+                : RecordScanResult.DamagedBody;
         }
 
         record = new ScannedRecord(header, crc, entries, batch, default);
         return RecordScanResult.Record;
     }
 
-    private static RecordScanResult ReadEntryId(SegmentReader reader, RecordHeader header, uint crc, out ScannedRecord record)
+    private static RecordScanResult ReadEntryId(
+        SegmentReader reader,
+        RecordHeader header,
+        uint crc,
+        out ScannedRecord record
+    )
     {
         record = default;
-        ReadOnlySpan<byte> body = reader.Peek(header.Position.OffsetBytes + RecordHeader.Bytes, RecordHeader.EntryIdBytes);
+        ReadOnlySpan<byte> body = reader.Peek(
+            header.Position.OffsetBytes + RecordHeader.Bytes,
+            RecordHeader.EntryIdBytes
+        );
         if (body.Length < RecordHeader.EntryIdBytes || Crc32C.Compute(body) != header.BodyCrc)
         {
             return RecordScanResult.DamagedBody;

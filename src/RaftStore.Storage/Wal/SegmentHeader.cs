@@ -2,7 +2,9 @@ using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The header of a segment that has been started. A file without a valid header for its own sequence number is a spare.</summary>
+/// <summary>
+/// The header of a segment that has been started. A file without a valid header for its own sequence number is a spare.
+/// </summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -21,14 +23,24 @@ namespace RaftStore.Storage.Wal;
 /// </code>
 /// </remarks>
 internal readonly record struct SegmentHeader(
-    ClusterId Cluster, long Sequence, uint Chain, EntryId Before, long PreviousEndBytes, uint Epoch, DataKeyId Key = default)
+    ClusterId Cluster,
+    long Sequence,
+    uint Chain,
+    EntryId Before,
+    long PreviousEndBytes,
+    uint Epoch,
+    DataKeyId Key = default
+)
 {
     internal const int Bytes = 64;
     internal const ushort KnownFormat = 1;
 
     private const uint Magic = 0x4C575352; // "RSWL"
 
-    /// <summary>The end of the previous segment. A segment's header proves that the log is durable up to the end of the previous segment.</summary>
+    /// <summary>
+    /// The end of the previous segment. A segment's header proves that the log is durable up to the end of the previous
+    /// segment.
+    /// </summary>
     internal LogPosition ProvenDurable => new(Sequence - 1, PreviousEndBytes);
 
     /// <summary>Writes the header.</summary>
@@ -52,7 +64,9 @@ internal readonly record struct SegmentHeader(
     }
 
     /// <summary>Reads the header of any segment.</summary>
-    /// <param name="format">The format version. The other fields are meaningful only if the version is <see cref="KnownFormat"/>.</param>
+    /// <param name="format">
+    /// The format version. The other fields are meaningful only if the version is <see cref="KnownFormat"/>.
+    /// </param>
     /// <returns>False if the bytes are not an intact header.</returns>
     internal static bool TryDecode(ReadOnlySpan<byte> source, out SegmentHeader header, out uint crc, out ushort format)
     {
@@ -75,10 +89,14 @@ internal readonly record struct SegmentHeader(
             new ClusterId(BinaryPrimitives.ReadUInt64LittleEndian(source[16..])),
             BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[12..]),
-            new EntryId(BinaryPrimitives.ReadInt64LittleEndian(source[32..]), BinaryPrimitives.ReadInt64LittleEndian(source[40..])),
+            new EntryId(
+                BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
+                BinaryPrimitives.ReadInt64LittleEndian(source[40..])
+            ),
             BinaryPrimitives.ReadInt64LittleEndian(source[48..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[56..]),
-            new DataKeyId(BinaryPrimitives.ReadUInt32LittleEndian(source[60..])));
+            new DataKeyId(BinaryPrimitives.ReadUInt32LittleEndian(source[60..]))
+        );
         return true;
     }
 }

@@ -2,16 +2,29 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The information that another thread needs to read the log. Immutable: the log's thread publishes a new map after each change.</summary>
+/// <summary>
+/// The information that another thread needs to read the log. Immutable: the log's thread publishes a new map after
+/// each change.
+/// </summary>
 /// <param name="Base">The entry before the first retained entry.</param>
-/// <param name="Terms">The term and first index of each run of entries with the same term. Truncated entries remain in the segments. An entry in a segment was
-/// truncated if its term is lower than the map's term for the same index.</param>
-/// <param name="Segments">Every segment in use, oldest first, each with the log's last index at the time the segment was started.</param>
+/// <param name="Terms">
+/// The term and first index of each run of entries with the same term. Truncated entries remain in the segments. An
+/// entry in a segment was truncated if its term is lower than the map's term for the same index.
+/// </param>
+/// <param name="Segments">
+/// Every segment in use, oldest first, each with the log's last index at the time the segment was started.
+/// </param>
 /// <param name="Epoch">The epoch of the newest records.</param>
-internal sealed record SegmentMap(EntryId Base, ImmutableArray<(long FirstIndex, long Term)> Terms, ImmutableArray<(long Sequence, long BeforeIndex)> Segments,
-    uint Epoch)
+internal sealed record SegmentMap(
+    EntryId Base,
+    ImmutableArray<(long FirstIndex, long Term)> Terms,
+    ImmutableArray<(long Sequence, long BeforeIndex)> Segments,
+    uint Epoch
+)
 {
-    /// <summary>The last entry that exceeds neither the index nor the term of <c>bound</c>; null if that entry was purged.</summary>
+    /// <summary>
+    /// The last entry that exceeds neither the index nor the term of <c>bound</c>; null if that entry was purged.
+    /// </summary>
     internal EntryId? LastNotAfter(EntryId bound)
     {
         long end = bound.Index;
@@ -43,7 +56,9 @@ internal sealed record SegmentMap(EntryId Base, ImmutableArray<(long FirstIndex,
         return Terms[i].Term;
     }
 
-    /// <summary>The position in <see cref="Segments"/> at which to start searching for the entries after the given index.</summary>
+    /// <summary>
+    /// The position in <see cref="Segments"/> at which to start searching for the entries after the given index.
+    /// </summary>
     internal int SegmentAfter(long index)
     {
         int i = Segments.Length - 1;

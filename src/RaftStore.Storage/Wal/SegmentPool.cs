@@ -2,16 +2,22 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Files that are ready to become segments. Each file is zero-filled or recycled, so writes allocate no space and change no metadata. Each file
-/// already has its final name, so switching to it needs no directory sync.</summary>
+/// <summary>
+/// Files that are ready to become segments. Each file is zero-filled or recycled, so writes allocate no space and
+/// change no metadata. Each file already has its final name, so switching to it needs no directory sync.
+/// </summary>
 internal sealed class SegmentPool
 {
-    /// <summary>How much of a spare segment is written and synced at a time. Even on a slow disk (100 MiB/s), writing this many bytes delays a commit by only
-    /// 10 ms.</summary>
+    /// <summary>
+    /// How much of a spare segment is written and synced at a time. Even on a slow disk (100 MiB/s), writing this many
+    /// bytes delays a commit by only 10 ms.
+    /// </summary>
     private const int SliceBytes = 1 << 20;
 
-    /// <summary>Zeros are written in small pieces. Large writes make Linux cache the file in multi-page units (large folios). On ext4, multi-page cache units
-    /// slow down every later write and sync.</summary>
+    /// <summary>
+    /// Zeros are written in small pieces. Large writes make Linux cache the file in multi-page units (large folios). On
+    /// ext4, multi-page cache units slow down every later write and sync.
+    /// </summary>
     private const int ZeroWriteBytes = 32 << 10;
 
     private const string BuildName = "spare" + DurableFiles.TemporarySuffix;
@@ -46,8 +52,10 @@ internal sealed class SegmentPool
 
     private string BuildPath => DurableFiles.Combine(_directory, BuildName);
 
-    /// <summary>Adds the spare segment files found at startup to the pool. The files are renumbered consecutively. A spare file is deleted if it has the wrong
-    /// length, or if the pool is full.</summary>
+    /// <summary>
+    /// Adds the spare segment files found at startup to the pool. The files are renumbered consecutively. A spare file
+    /// is deleted if it has the wrong length, or if the pool is full.
+    /// </summary>
     internal void Adopt(IReadOnlyList<long> spares)
     {
         foreach (long sequence in spares)
@@ -82,7 +90,9 @@ internal sealed class SegmentPool
     }
 
     /// <summary>Preallocates the next part of a spare segment.</summary>
-    /// <returns>False if the finished segment would leave less than <paramref name="minFreeBytes"/> free on the disk.</returns>
+    /// <returns>
+    /// False if the finished segment would leave less than <paramref name="minFreeBytes"/> free on the disk.
+    /// </returns>
     internal bool TryBuildSlice(long minFreeBytes)
     {
         if (minFreeBytes > 0 && _files.FreeBytes(_directory) - (_options.SegmentBytes - BuiltBytes) < minFreeBytes)
@@ -95,15 +105,22 @@ internal sealed class SegmentPool
     }
 
     /// <summary>Writes the next part (slice) of a spare segment.</summary>
-    /// <param name="syncsEachSlice">True to sync after each slice, so that log writes never wait for a whole spare segment to be synced.</param>
-    /// <exception cref="StorageIoException">The write failed. If the disk is full, the unfinished spare is removed, and a later attempt may
-    /// succeed.</exception>
+    /// <param name="syncsEachSlice">
+    /// True to sync after each slice, so that log writes never wait for a whole spare segment to be synced.
+    /// </param>
+    /// <exception cref="StorageIoException">
+    /// The write failed. If the disk is full, the unfinished spare is removed, and a later attempt may succeed.
+    /// </exception>
     internal void BuildSlice(bool syncsEachSlice)
     {
         try
         {
             _building ??= DurableFiles.CreateOrReplace(_files, BuildPath);
-            for (long end = Math.Min(BuiltBytes + SliceBytes, _options.SegmentBytes); BuiltBytes < end; BuiltBytes += Zeros.Length)
+            for (
+                long end = Math.Min(BuiltBytes + SliceBytes, _options.SegmentBytes);
+                BuiltBytes < end;
+                BuiltBytes += Zeros.Length
+            )
             {
                 _building.Write(BuiltBytes, Zeros);
             }
@@ -149,8 +166,10 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Recycles a segment whose entries are no longer needed. The segment becomes a spare, or is removed if there are enough spares. The caller must
-    /// sync the directory before it uses a spare.</summary>
+    /// <summary>
+    /// Recycles a segment whose entries are no longer needed. The segment becomes a spare, or is removed if there are
+    /// enough spares. The caller must sync the directory before it uses a spare.
+    /// </summary>
     internal void Recycle(LogSegment segment)
     {
         // A recycled file keeps its old bytes, so it must stay with one key.
@@ -177,7 +196,10 @@ internal sealed class SegmentPool
         }
 
         long target = _firstSpare + _spareCount;
-        Invariant.Check(sequence <= target || sequence >= _firstSpare, $"segment {sequence} cannot become spare {target}");
+        Invariant.Check(
+            sequence <= target || sequence >= _firstSpare,
+            $"segment {sequence} cannot become spare {target}"
+        );
         if (sequence != target)
         {
             _files.Rename(path, WalDirectory.SegmentPath(_directory, target));

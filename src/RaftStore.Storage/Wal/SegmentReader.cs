@@ -4,7 +4,9 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Reads a segment sequentially through a buffer (the window) at startup. The reader never changes the file.</summary>
+/// <summary>
+/// Reads a segment sequentially through a buffer (the window) at startup. The reader never changes the file.
+/// </summary>
 internal sealed class SegmentReader : IDisposable
 {
     private const int WindowBytes = 256 << 10;
@@ -17,8 +19,16 @@ internal sealed class SegmentReader : IDisposable
     private bool _isDisposed;
 
     /// <summary>Opens a segment.</summary>
-    /// <param name="windowBytes">How much to read at a time; use less than the default if only the start is needed.</param>
-    internal SegmentReader(IFileSystem files, string directory, long sequence, DataKeys keys, int windowBytes = WindowBytes)
+    /// <param name="windowBytes">
+    /// How much to read at a time; use less than the default if only the start is needed.
+    /// </param>
+    internal SegmentReader(
+        IFileSystem files,
+        string directory,
+        long sequence,
+        DataKeys keys,
+        int windowBytes = WindowBytes
+    )
     {
         Cipher = new RecordCipher(keys);
         _windowBytes = windowBytes;
@@ -38,8 +48,10 @@ internal sealed class SegmentReader : IDisposable
 
     internal long LengthBytes { get; }
 
-    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result is never larger than the read buffer, and is valid until
-    /// the next call.</summary>
+    /// <summary>
+    /// Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result is never larger than the
+    /// read buffer, and is valid until the next call.
+    /// </summary>
     internal ReadOnlySpan<byte> Peek(long offsetBytes, int count)
     {
         if (offsetBytes < _windowStart || offsetBytes + count > _windowStart + _windowCount)
@@ -52,8 +64,10 @@ internal sealed class SegmentReader : IDisposable
         return _window.AsSpan(start, Math.Clamp(_windowCount - start, 0, count));
     }
 
-    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result may be larger than the read buffer, and is valid until the
-    /// next call.</summary>
+    /// <summary>
+    /// Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result may be larger than the read
+    /// buffer, and is valid until the next call.
+    /// </summary>
     internal ReadOnlySpan<byte> PeekAll(long offsetBytes, int count)
     {
         if (count <= _windowBytes)

@@ -3,11 +3,16 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Gathers records for a segment and writes them in as few calls as possible. Records are copied to one buffer that grows as needed; a body too large
-/// for the buffer is written directly from its own memory.</summary>
+/// <summary>
+/// Gathers records for a segment and writes them in as few calls as possible. Records are copied to one buffer that
+/// grows as needed; a body too large for the buffer is written directly from its own memory.
+/// </summary>
 internal sealed class SegmentWriter
 {
-    /// <summary>Maximum buffer size. Records are combined into single writes of up to this size. The buffer fits four full-size batches.</summary>
+    /// <summary>
+    /// Maximum buffer size. Records are combined into single writes of up to this size. The buffer fits four full-size
+    /// batches.
+    /// </summary>
     private const int MaxBufferBytes = 1 << 20;
 
     /// <summary>The size of a page in the kernel's file cache.</summary>
@@ -55,7 +60,10 @@ internal sealed class SegmentWriter
 
         if (_count + count + PageBytes > _buffer.Length)
         {
-            Array.Resize(ref _buffer, PageBytes + Math.Min(_maxBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count))));
+            Array.Resize(
+                ref _buffer,
+                PageBytes + Math.Min(_maxBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count)))
+            );
         }
 
         Span<byte> space = _buffer.AsSpan(_count, count);
@@ -106,12 +114,15 @@ internal sealed class SegmentWriter
         _file = null;
     }
 
-    /// <summary>Writes the buffer. The first write to a page fills the rest of that page with zeros. A partial write to an uncached page would make the kernel
-    /// read the page from the disk first, and the commit would wait for that read.</summary>
+    /// <summary>
+    /// Writes the buffer. The first write to a page fills the rest of that page with zeros. A partial write to an
+    /// uncached page would make the kernel read the page from the disk first, and the commit would wait for that read.
+    /// </summary>
     private void Flush()
     {
         long end = _bufferStart + _count;
-        int padding = _count > 0 && end > _paddedBytes ? (int)Math.Clamp(_fileBytes - end, 0, -end & (PageBytes - 1)) : 0;
+        int padding =
+            _count > 0 && end > _paddedBytes ? (int)Math.Clamp(_fileBytes - end, 0, -end & (PageBytes - 1)) : 0;
         _buffer.AsSpan(_count, padding).Clear();
         _file!.Write(_bufferStart, _buffer.AsSpan(0, _count + padding));
         _paddedBytes = Math.Max(_paddedBytes, end + padding);

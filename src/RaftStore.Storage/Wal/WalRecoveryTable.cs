@@ -9,13 +9,18 @@ internal enum RecordScanResult
     /// <summary>The position holds only zeros, or is at the end of the file.</summary>
     Nothing,
 
-    /// <summary>Old bytes, left either by the file's previous use or by a write that was interrupted before the log was last opened.</summary>
+    /// <summary>
+    /// Old bytes, left either by the file's previous use or by a write that was interrupted before the log was last
+    /// opened.
+    /// </summary>
     Stale,
 
     /// <summary>The record header has the expected position and epoch, but a wrong checksum.</summary>
     DamagedHeader,
 
-    /// <summary>The header is intact and chained, but the body has a wrong checksum or extends past the end of the file.</summary>
+    /// <summary>
+    /// The header is intact and chained, but the body has a wrong checksum or extends past the end of the file.
+    /// </summary>
     DamagedBody,
 
     /// <summary>An intact, chained record of a kind that this version never writes.</summary>
@@ -46,13 +51,22 @@ internal enum RecoveryVerdict
 
 /// <summary>A row of the decision table.</summary>
 /// <param name="Found">What was found.</param>
-/// <param name="BelowDurableEnd">The recovery action for a record in the part of the log that is known to be durable.</param>
+/// <param name="BelowDurableEnd">
+/// The recovery action for a record in the part of the log that is known to be durable.
+/// </param>
 /// <param name="FromDurableEndOn">The recovery action for a record that is not known to be durable.</param>
 /// <param name="What">A description of what the scan found, for error messages.</param>
-internal sealed record WalRecoveryTableRow(RecordScanResult Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
+internal sealed record WalRecoveryTableRow(
+    RecordScanResult Found,
+    RecoveryVerdict BelowDurableEnd,
+    RecoveryVerdict FromDurableEndOn,
+    string What
+);
 
-/// <summary>Decides whether startup has found the end of the log, a torn tail or corruption. <c>FORMAT.md</c> has the same table, with the reason for
-/// each row.</summary>
+/// <summary>
+/// Decides whether startup has found the end of the log, a torn tail or corruption. <c>FORMAT.md</c> has the same
+/// table, with the reason for each row.
+/// </summary>
 internal static class WalRecoveryTable
 {
     /// <summary>One row for each <see cref="RecordScanResult"/> value, in the order of the enum.</summary>
@@ -60,17 +74,41 @@ internal static class WalRecoveryTable
     [
         new(RecordScanResult.Record, RecoveryVerdict.Accept, RecoveryVerdict.Accept, "a record"),
         new(RecordScanResult.Nothing, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "a durable record is missing"),
-        new(RecordScanResult.Stale, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "older or damaged bytes have replaced a durable record"),
-        new(RecordScanResult.DamagedHeader, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the header of a durable record is damaged"),
-        new(RecordScanResult.DamagedBody, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the body of a durable record is damaged"),
-        new(RecordScanResult.Unknown, RecoveryVerdict.Unsupported, RecoveryVerdict.Unsupported,
-            "an intact record has a kind that this version does not know"),
-        new(RecordScanResult.NotAuthentic, RecoveryVerdict.Corrupt, RecoveryVerdict.Corrupt, "an encrypted record was changed together with its checksum"),
+        new(
+            RecordScanResult.Stale,
+            RecoveryVerdict.Corrupt,
+            RecoveryVerdict.End,
+            "older or damaged bytes have replaced a durable record"
+        ),
+        new(
+            RecordScanResult.DamagedHeader,
+            RecoveryVerdict.Corrupt,
+            RecoveryVerdict.TornTail,
+            "the header of a durable record is damaged"
+        ),
+        new(
+            RecordScanResult.DamagedBody,
+            RecoveryVerdict.Corrupt,
+            RecoveryVerdict.TornTail,
+            "the body of a durable record is damaged"
+        ),
+        new(
+            RecordScanResult.Unknown,
+            RecoveryVerdict.Unsupported,
+            RecoveryVerdict.Unsupported,
+            "an intact record has a kind that this version does not know"
+        ),
+        new(
+            RecordScanResult.NotAuthentic,
+            RecoveryVerdict.Corrupt,
+            RecoveryVerdict.Corrupt,
+            "an encrypted record was changed together with its checksum"
+        ),
     ];
 
     internal static WalRecoveryTableRow RuleFor(RecordScanResult found) => Rules[(int)found];
 
     /// <summary>Chooses the recovery action for what was found at a record's position.</summary>
-    internal static RecoveryVerdict Decide(RecordScanResult found, bool isBelowDurableEnd)
-        => isBelowDurableEnd ? RuleFor(found).BelowDurableEnd : RuleFor(found).FromDurableEndOn;
+    internal static RecoveryVerdict Decide(RecordScanResult found, bool isBelowDurableEnd) =>
+        isBelowDurableEnd ? RuleFor(found).BelowDurableEnd : RuleFor(found).FromDurableEndOn;
 }

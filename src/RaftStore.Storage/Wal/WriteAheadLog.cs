@@ -5,9 +5,13 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The log on disk. Not thread-safe: in production, only the thread that currently writes the log uses this object.</summary>
-/// <remarks>The log is strictly append-only. Even a truncation is written as a new record, so durable data is never overwritten. <c>FORMAT.md</c> describes the
-/// files, and the recovery from every possible crash.</remarks>
+/// <summary>
+/// The log on disk. Not thread-safe: in production, only the thread that currently writes the log uses this object.
+/// </summary>
+/// <remarks>
+/// The log is strictly append-only. Even a truncation is written as a new record, so durable data is never overwritten.
+/// <c>FORMAT.md</c> describes the files, and the recovery from every possible crash.
+/// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {
     private readonly IFileSystem _files;
@@ -27,8 +31,15 @@ public sealed class WriteAheadLog : IDisposable
     private CheckpointFile? _checkpoint;
     private Exception? _failure;
 
-    private WriteAheadLog(IFileSystem files, string directory, ClusterId cluster, WalOptions options, HardStateFile hardState, DurableLogEndFile durable,
-        ScannedLog scanned)
+    private WriteAheadLog(
+        IFileSystem files,
+        string directory,
+        ClusterId cluster,
+        WalOptions options,
+        HardStateFile hardState,
+        DurableLogEndFile durable,
+        ScannedLog scanned
+    )
     {
         _files = files;
         _directory = directory;
@@ -47,16 +58,31 @@ public sealed class WriteAheadLog : IDisposable
         Reader = new LogReader(files, directory, options.Keys);
     }
 
-    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. The
-    /// <paramref name="snapshot"/> argument is the last entry in the newest valid snapshot, or (0, 0) if there is none.</summary>
-    /// <param name="sink">Receives committed entries while they are read; if null, all entries are returned in <paramref name="recovered"/>.</param>
-    /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, needs a missing key, or starts after the
-    /// snapshot ends.</exception>
+    /// <summary>
+    /// Opens the log of a data directory, or creates an empty one, and recovers the entries after
+    /// <paramref name="snapshot"/>. The <paramref name="snapshot"/> argument is the last entry in the newest valid
+    /// snapshot, or (0, 0) if there is none.
+    /// </summary>
+    /// <param name="sink">Receives committed entries while they are read; if null, all entries are returned in
+    /// <paramref name="recovered"/>.</param>
+    /// <exception cref="DataDirectoryException">
+    /// The log is damaged, is from another cluster, has a newer format, needs a missing key, or starts after the
+    /// snapshot ends.
+    /// </exception>
     public static WriteAheadLog Open(
-        IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, ReplaySink? sink = null)
+        IFileSystem files,
+        string directory,
+        ClusterId cluster,
+        WalOptions options,
+        EntryId snapshot,
+        out RecoveredLog recovered,
+        ReplaySink? sink = null
+    )
     {
-        Invariant.Check(options.SegmentBytes >= 64 << 10 && System.Numerics.BitOperations.IsPow2(options.SegmentBytes),
-            $"a segment cannot have {options.SegmentBytes} bytes");
+        Invariant.Check(
+            options.SegmentBytes >= 64 << 10 && System.Numerics.BitOperations.IsPow2(options.SegmentBytes),
+            $"a segment cannot have {options.SegmentBytes} bytes"
+        );
         WalDirectory.InitializeIfEmpty(files, directory, cluster);
         HardStateFile? hardState = null;
         DurableLogEndFile? durable = null;
@@ -66,8 +92,16 @@ public sealed class WriteAheadLog : IDisposable
             hardState = HardStateFile.Open(files, directory, cluster);
             durable = DurableLogEndFile.Open(files, directory, cluster);
             ScannedLog scanned = LogScanner.Scan(
-                files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
-                    replayBuffer: BufferFor(snapshot, sink, options), keys: options.Keys);
+                files,
+                directory,
+                cluster,
+                durable.Value,
+                snapshot.Index,
+                hardState.Value.Term,
+                LengthStepBytes(options),
+                replayBuffer: BufferFor(snapshot, sink, options),
+                keys: options.Keys
+            );
             bool continuesFromSnapshot = ContinuesFrom(snapshot, scanned, directory);
             List<EntryBatch> batches = continuesFromSnapshot ? scanned.Replay.After(snapshot.Index) : [];
             sink?.BeforeOpening?.Invoke(batches);
@@ -85,22 +119,43 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Reads what <see cref="Open"/> would recover, and changes nothing on the disk. The data that is read may not be durable, so a node must not rely
-    /// on it to vote or to acknowledge entries.</summary>
+    /// <summary>
+    /// Reads what <see cref="Open"/> would recover, and changes nothing on the disk. The data that is read may not be
+    /// durable, so a node must not rely on it to vote or to acknowledge entries.
+    /// </summary>
     /// <exception cref="DataDirectoryException">No log exists, or <see cref="Open"/> would reject it.</exception>
-    public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? sink = null)
+    public static RecoveredLog Read(
+        IFileSystem files,
+        string directory,
+        ClusterId cluster,
+        WalOptions options,
+        EntryId snapshot,
+        ReplaySink? sink = null
+    )
     {
         WalDirectory.CheckInitialized(files, directory);
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
         using DurableLogEndFile durable = DurableLogEndFile.Open(files, directory, cluster);
         ScannedLog scanned = LogScanner.Scan(
-            files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
-                replayBuffer: BufferFor(snapshot, sink, options), keys: options.Keys);
-        List<EntryBatch> batches = ContinuesFrom(snapshot, scanned, directory) ? scanned.Replay.After(snapshot.Index) : [];
+            files,
+            directory,
+            cluster,
+            durable.Value,
+            snapshot.Index,
+            hardState.Value.Term,
+            LengthStepBytes(options),
+            replayBuffer: BufferFor(snapshot, sink, options),
+            keys: options.Keys
+        );
+        List<EntryBatch> batches = ContinuesFrom(snapshot, scanned, directory)
+            ? scanned.Replay.After(snapshot.Index)
+            : [];
         return RecoveredLog.Of(scanned, hardState.Value, snapshot, batches);
     }
 
-    /// <summary>Reads the log for followers that are behind. The reader may run on a different thread than the log's writer.</summary>
+    /// <summary>
+    /// Reads the log for followers that are behind. The reader may run on a different thread than the log's writer.
+    /// </summary>
     public LogReader Reader { get; }
 
     /// <summary>Free bytes on the disk. Any thread may read this property.</summary>
@@ -109,29 +164,43 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>The size of a segment. The log grows by this many bytes at a time.</summary>
     public int SegmentBytes => _options.SegmentBytes;
 
-    /// <summary>Bytes that can still be written without asking the file system for more space. Each record adds a 64-byte header and up to 7 bytes of padding
-    /// to its batch. The rest of a segment is wasted if the next record does not fit.</summary>
-    public long ReservedBytes => _pool.SpareBytes + Math.Max(0, _segments.Count > 0 ? _segments[^1].FileBytes - _writer.EndBytes : 0);
+    /// <summary>
+    /// Bytes that can still be written without asking the file system for more space. Each record adds a 64-byte header
+    /// and up to 7 bytes of padding to its batch. The rest of a segment is wasted if the next record does not fit.
+    /// </summary>
+    public long ReservedBytes =>
+        _pool.SpareBytes + Math.Max(0, _segments.Count > 0 ? _segments[^1].FileBytes - _writer.EndBytes : 0);
 
-    /// <summary>Bytes of records that no snapshot covers. The log's growth since the last snapshot determines when the next snapshot is taken.</summary>
+    /// <summary>
+    /// Bytes of records that no snapshot covers. The log's growth since the last snapshot determines when the next
+    /// snapshot is taken.
+    /// </summary>
     public long LengthBytes => _extent.LengthBytes;
 
-    /// <summary>The last entry in a segment that does not have the current key; null if there is no such segment. Once a snapshot covers that entry, those
-    /// segments are deleted.</summary>
+    /// <summary>
+    /// The last entry in a segment that does not have the current key; null if there is no such segment. Once a
+    /// snapshot covers that entry, those segments are deleted.
+    /// </summary>
     public long? LastIndexOfOldKeys => _segments.FindLast(segment => segment.Key != _options.Keys.Current)?.LastIndex;
 
     /// <summary>The index of the last entry that is known to be in a snapshot.</summary>
     internal long CoveredIndex => _extent.CoveredIndex;
 
-    /// <summary>True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.</summary>
+    /// <summary>
+    /// True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.
+    /// </summary>
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
-    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. Writing the spare segment should start when the
-    /// current segment is a quarter full, and finish when it is three quarters full.</summary>
+    /// <summary>
+    /// True if the spare segment is behind schedule and must be written even though the log is busy. Writing the spare
+    /// segment should start when the current segment is a quarter full, and finish when it is three quarters full.
+    /// </summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
-    /// <summary>Adds a request to the next <see cref="Sync"/>. The request's term and vote are synced before this method returns, so an entry never reaches the
-    /// disk before its term.</summary>
+    /// <summary>
+    /// Adds a request to the next <see cref="Sync"/>. The request's term and vote are synced before this method
+    /// returns, so an entry never reaches the disk before its term.
+    /// </summary>
     /// <exception cref="StorageIoException">As for <see cref="Sync"/>.</exception>
     public void Append(PersistRequest request)
     {
@@ -140,7 +209,10 @@ public sealed class WriteAheadLog : IDisposable
         {
             if (request.HardState is { } hardState && hardState != _hardState.Value)
             {
-                Invariant.Check(hardState.Term >= _hardState.Value.Term, $"the term would go back from {_hardState.Value.Term} to {hardState.Term}");
+                Invariant.Check(
+                    hardState.Term >= _hardState.Value.Term,
+                    $"the term would go back from {_hardState.Value.Term} to {hardState.Term}"
+                );
                 _hardState.Write(hardState);
             }
 
@@ -167,8 +239,10 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Writes everything appended since the last call, and returns once it is durable.</summary>
-    /// <exception cref="StorageIoException">A write or a sync failed: the node must stop, and must never acknowledge the unsynced requests. After a failed
-    /// sync, every later call fails too.</exception>
+    /// <exception cref="StorageIoException">
+    /// A write or a sync failed: the node must stop, and must never acknowledge the unsynced requests. After a failed
+    /// sync, every later call fails too.
+    /// </exception>
     public void Sync()
     {
         CheckUsable();
@@ -190,18 +264,34 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>Overwrites the state hash checkpoint, without syncing its file.</summary>
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
     internal void Write(Checkpoint checkpoint) =>
-        _checkpoint!.Write(checkpoint == default ? default : checkpoint with { StateHash = _options.Keys.Conceal(checkpoint.StateHash) });
+        _checkpoint!.Write(
+            checkpoint == default
+                ? default
+                : checkpoint with
+                {
+                    StateHash = _options.Keys.Conceal(checkpoint.StateHash),
+                }
+        );
 
-    /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. A segment is recycled if the snapshot covers all of its
-    /// entries. Entries after <paramref name="neededAfter"/> are kept for followers, up to <see cref="WalOptions.MaxRetainedBytes"/>, unless they have an
-    /// old key. The caller must sync all appended entries first.</summary>
+    /// <summary>
+    /// Call this when a durable snapshot covers the entries up to <paramref name="index"/>. A segment is recycled if
+    /// the snapshot covers all of its entries. Entries after <paramref name="neededAfter"/> are kept for followers, up
+    /// to <see cref="WalOptions.MaxRetainedBytes"/>, unless they have an old key. The caller must sync all appended
+    /// entries first.
+    /// </summary>
     public void Purge(long index, long neededAfter = long.MaxValue)
     {
         CheckUsable();
         Invariant.Check(!_writer.IsDirty, $"the log cannot be purged up to {index} between an append and its sync");
         _extent.Cover(index);
         neededAfter = Math.Max(neededAfter, LastIndexOfOldKeys ?? 0);
-        index = Math.Min(index, Math.Max(neededAfter, _extent.IndexBefore(_options.RetainedBytes(_files.FreeBytes(_directory) + _extent.HeldBytes))));
+        index = Math.Min(
+            index,
+            Math.Max(
+                neededAfter,
+                _extent.IndexBefore(_options.RetainedBytes(_files.FreeBytes(_directory) + _extent.HeldBytes))
+            )
+        );
         _extent.Purge(index);
         int count = 0;
         while (count < _segments.Count - 1 && _segments[count].LastIndex <= index)
@@ -218,8 +308,8 @@ public sealed class WriteAheadLog : IDisposable
 
         try
         {
-            // First sync the file that records how far the log is durable. A power failure could restore an older recorded position, which might lie in a
-            // recycled segment.
+            // First sync the file that records how far the log is durable. A power failure could restore an older
+            // recorded position, which might lie in a recycled segment.
             _durable.DataSync();
             for (int done = 0; done < count; done++)
             {
@@ -237,7 +327,9 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Writes the next slice of a spare segment, at most 1 MiB.</summary>
-    /// <param name="minFreeBytes">How many bytes must remain free on the disk once the spare segment is complete.</param>
+    /// <param name="minFreeBytes">
+    /// How many bytes must remain free on the disk once the spare segment is complete.
+    /// </param>
     /// <returns>False if the disk is full: nothing is lost yet, and a later attempt may succeed.</returns>
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
     public bool PrepareSpare(long minFreeBytes = 0)
@@ -277,7 +369,9 @@ public sealed class WriteAheadLog : IDisposable
         _hardState.Dispose();
     }
 
-    /// <summary>Whether the scanned log continues from the snapshot; see <see cref="LogReplay.ContinuesFrom"/>.</summary>
+    /// <summary>
+    /// Whether the scanned log continues from the snapshot; see <see cref="LogReplay.ContinuesFrom"/>.
+    /// </summary>
     /// <exception cref="DataDirectoryException">The log and the snapshot are inconsistent.</exception>
     internal static bool ContinuesFrom(EntryId snapshot, ScannedLog scanned, string directory)
     {
@@ -287,20 +381,32 @@ public sealed class WriteAheadLog : IDisposable
             : throw WalDirectory.Damage(WalDirectory.SegmentPath(directory, scanned.GapSequence), 0, error);
     }
 
-    private static ReplayBuffer? BufferFor(EntryId snapshot, ReplaySink? sink, WalOptions options)
-        => sink is null ? null : new ReplayBuffer(snapshot, sink, pieceBytes: options.SegmentBytes >> 6);
+    private static ReplayBuffer? BufferFor(EntryId snapshot, ReplaySink? sink, WalOptions options) =>
+        sink is null ? null : new ReplayBuffer(snapshot, sink, pieceBytes: options.SegmentBytes >> 6);
 
     private static long LengthStepBytes(WalOptions options) => options.SegmentBytes >> 10;
 
-    /// <summary>Makes the recovered log durable, repairs damage from a crash or bit rot, and prepares the log for writing. This method is the first step of
-    /// recovery that writes to the disk.</summary>
+    /// <summary>
+    /// Makes the recovered log durable, repairs damage from a crash or bit rot, and prepares the log for writing. This
+    /// method is the first step of recovery that writes to the disk.
+    /// </summary>
     private void Begin(ScannedLog scanned, EntryId snapshot, bool mustReset)
     {
         // The bytes just read may exist only in the page cache, even if their pages are marked clean.
         if (_segments.Count > 0)
         {
-            LogTailRewriter.MakeDurable(_files, _directory, _durable.Value.Position, scanned.End, scanned.Chain, _options.Keys);
-            _writer.Use(_files.Open(WalDirectory.SegmentPath(_directory, _segments[^1].Sequence), FileOpenMode.ReadWrite), scanned.End.OffsetBytes);
+            LogTailRewriter.MakeDurable(
+                _files,
+                _directory,
+                _durable.Value.Position,
+                scanned.End,
+                scanned.Chain,
+                _options.Keys
+            );
+            _writer.Use(
+                _files.Open(WalDirectory.SegmentPath(_directory, _segments[^1].Sequence), FileOpenMode.ReadWrite),
+                scanned.End.OffsetBytes
+            );
         }
 
         DurableFiles.DeleteTemporaries(_files, _directory);
@@ -309,12 +415,13 @@ public sealed class WriteAheadLog : IDisposable
         _checkpoint = CheckpointFile.Open(_files, _directory, _cluster);
         if (snapshot.Term > _hardState.Value.Term)
         {
-            // The process died after installing a leader's snapshot, but before saving the leader's term. The node has not voted in the snapshot's term: a vote
-            // would have saved that term before the vote was sent.
+            // The process died after installing a leader's snapshot, but before saving the leader's term. The node has
+            // not voted in the snapshot's term: a vote would have saved that term before the vote was sent.
             _hardState.Write(new HardState(snapshot.Term, NodeId.None));
         }
 
-        // The new epoch is durable before any record uses it, so bytes that an earlier process wrote past the end are never mistaken for new records.
+        // The new epoch is durable before any record uses it, so bytes that an earlier process wrote past the end are
+        // never mistaken for new records.
         _durable.WriteBothDurably(new DurableLogEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
         if ((_segments.LastOrDefault()?.Key ?? DataKeyId.None) == _options.Keys.Current)
         {
@@ -340,8 +447,11 @@ public sealed class WriteAheadLog : IDisposable
         Purge(snapshot.Index);
     }
 
-    /// <summary>Continues the log with the current key. The spares and the checkpoint always belong to the key of the last segment, so they are gone before
-    /// the next segment begins. After a crash in between, the next start does this again.</summary>
+    /// <summary>
+    /// Continues the log with the current key. The spares and the checkpoint always belong to the key of the last
+    /// segment, so they are gone before the next segment begins. After a crash in between, the next start does this
+    /// again.
+    /// </summary>
     private void ChangeKey(ScannedLog scanned)
     {
         DeleteSegments([.. scanned.Leftovers, .. scanned.Spares]);
@@ -353,7 +463,8 @@ public sealed class WriteAheadLog : IDisposable
         }
         catch (StorageIoException full) when (full.IsDiskFull)
         {
-            string reason = $"the disk is full, and a new data key needs a new segment of {_options.SegmentBytes >> 20} MiB";
+            string reason =
+                $"the disk is full, and a new data key needs a new segment of {_options.SegmentBytes >> 20} MiB";
             throw new StorageIoException(full.Operation, full.Path, full.OffsetBytes, full.Errno, reason, full);
         }
 
@@ -390,8 +501,14 @@ public sealed class WriteAheadLog : IDisposable
 
     private void AppendBatch(EntryBatch batch, long commitIndex)
     {
-        Invariant.Check(batch.FirstIndex == _extent.Last.Index + 1 && batch.Term >= _extent.Last.Term, $"batch {batch} does not follow entry {_extent.Last}");
-        Invariant.Check(batch.Term <= _hardState.Value.Term, $"batch {batch} is of a later term than the durable one, {_hardState.Value.Term}");
+        Invariant.Check(
+            batch.FirstIndex == _extent.Last.Index + 1 && batch.Term >= _extent.Last.Term,
+            $"batch {batch} does not follow entry {_extent.Last}"
+        );
+        Invariant.Check(
+            batch.Term <= _hardState.Value.Term,
+            $"batch {batch} is of a later term than the durable one, {_hardState.Value.Term}"
+        );
         RecordHeader header;
         if (_options.Keys.Current == DataKeyId.None)
         {
@@ -409,11 +526,16 @@ public sealed class WriteAheadLog : IDisposable
         _segments[^1].LastIndex = batch.LastIndex;
     }
 
-    /// <summary>Finds the place for a record, in a new segment if necessary. The header still lacks the body's checksum.</summary>
+    /// <summary>
+    /// Finds the place for a record, in a new segment if necessary. The header still lacks the body's checksum.
+    /// </summary>
     private RecordHeader NextHeader(RecordKind kind, int bodyBytes, long commitIndex)
     {
         long recordBytes = RecordHeader.RecordBytes((uint)bodyBytes);
-        if (!_writer.HasFile || (_writer.EndBytes + recordBytes > _segments[^1].FileBytes && _writer.EndBytes > SegmentHeader.Bytes))
+        if (
+            !_writer.HasFile
+            || (_writer.EndBytes + recordBytes > _segments[^1].FileBytes && _writer.EndBytes > SegmentHeader.Bytes)
+        )
         {
             BeginNextSegment();
         }
@@ -429,8 +551,10 @@ public sealed class WriteAheadLog : IDisposable
         _segments[^1].FileBytes = Math.Max(_segments[^1].FileBytes, _writer.EndBytes);
     }
 
-    /// <summary>Switches to the next segment. The previous segment is synced completely first, because the new segment's header declares the previous segment
-    /// durable.</summary>
+    /// <summary>
+    /// Switches to the next segment. The previous segment is synced completely first, because the new segment's header
+    /// declares the previous segment durable.
+    /// </summary>
     private void BeginNextSegment()
     {
         long previousEnd = _writer.HasFile ? _writer.EndBytes : 0;
@@ -442,13 +566,23 @@ public sealed class WriteAheadLog : IDisposable
 
         IFile file = _pool.TakeNext(out long sequence);
         _writer.Use(file, 0);
-        SegmentHeader header = new(_cluster, sequence, _chain, _extent.Last, previousEnd, _epoch, _options.Keys.Current);
+        SegmentHeader header = new(
+            _cluster,
+            sequence,
+            _chain,
+            _extent.Last,
+            previousEnd,
+            _epoch,
+            _options.Keys.Current
+        );
         _chain = header.Encode(_writer.Reserve(SegmentHeader.Bytes));
         _segments.Add(new LogSegment(sequence, file.LengthBytes, _extent.Last.Index, header.Key));
     }
 
-    /// <summary>Records how far the log is durable, before the sync is reported. The recorded position is not synced to disk; see
-    /// <see cref="DurableLogEndFile"/>.</summary>
+    /// <summary>
+    /// Records how far the log is durable, before the sync is reported. The recorded position is not synced to disk;
+    /// see <see cref="DurableLogEndFile"/>.
+    /// </summary>
     private void NoteDurableEnd()
     {
         _durableEnd = new LogPosition(_segments[^1].Sequence, _writer.EndBytes);
@@ -461,8 +595,14 @@ public sealed class WriteAheadLog : IDisposable
     {
         if (_failure is StorageIoException first)
         {
-            throw new StorageIoException("the log was used after a failure", _directory, -1, first.Errno,
-                $"the log failed earlier and stays closed: {first.Message}", first);
+            throw new StorageIoException(
+                "the log was used after a failure",
+                _directory,
+                -1,
+                first.Errno,
+                $"the log failed earlier and stays closed: {first.Message}",
+                first
+            );
         }
 
         if (_failure is not null)

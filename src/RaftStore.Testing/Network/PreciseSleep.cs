@@ -3,7 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Testing.Network;
 
-/// <summary>.NET sleeps whole milliseconds, which is longer than a put takes. This needs libc, so no public method of the package uses it.</summary>
+/// <summary>
+/// .NET sleeps whole milliseconds, which is longer than a put takes. This needs libc, so no public method of the
+/// package uses it.
+/// </summary>
 internal static class PreciseSleep
 {
     /// <summary>Blocks until <paramref name="time"/> has passed since the timestamp <paramref name="start"/>.</summary>

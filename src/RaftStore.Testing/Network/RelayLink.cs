@@ -5,7 +5,10 @@ using System.Net.Sockets;
 
 namespace RaftStore.Testing.Network;
 
-/// <summary>Carries the data of a relay's connections, and loses none. While the link is cut, it holds everything back. Thread-safe.</summary>
+/// <summary>
+/// Carries the data of a relay's connections, and loses none. While the link is cut, it holds everything back.
+/// Thread-safe.
+/// </summary>
 internal sealed class RelayLink
 {
     public const int ChunkBytes = 16 << 10;
@@ -21,11 +24,18 @@ internal sealed class RelayLink
     private TimeSpan _busyUntil; // under _lock
     private long _pacedBytes;
 
-    /// <summary>The delay in each direction. A link with a delay has no rate, and a cut only stops new connections.</summary>
-    /// <remarks>Each connection then has threads of its own, because timers and the thread pool are not punctual enough for a benchmark.</remarks>
+    /// <summary>
+    /// The delay in each direction. A link with a delay has no rate, and a cut only stops new connections.
+    /// </summary>
+    /// <remarks>
+    /// Each connection then has threads of its own, because timers and the thread pool are not punctual enough for a
+    /// benchmark.
+    /// </remarks>
     public TimeSpan Delay { get; init; }
 
-    /// <summary>The rate towards the target, shared by all connections; 0 for no limit. The way back is never limited.</summary>
+    /// <summary>
+    /// The rate towards the target, shared by all connections; 0 for no limit. The way back is never limited.
+    /// </summary>
     public double BytesPerSecond { get; init; }
 
     /// <summary>The bytes that were carried at the limited rate.</summary>
@@ -33,9 +43,15 @@ internal sealed class RelayLink
 
     public bool IsCut => Volatile.Read(ref _restored) is not null;
 
-    public static bool IsEnd(Exception exception) => exception is SocketException or OperationCanceledException or ObjectDisposedException;
+    public static bool IsEnd(Exception exception) =>
+        exception is SocketException or OperationCanceledException or ObjectDisposedException;
 
-    public void Cut() => Interlocked.CompareExchange(ref _restored, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), null);
+    public void Cut() =>
+        Interlocked.CompareExchange(
+            ref _restored,
+            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
+            null
+        );
 
     public void Restore() => Interlocked.Exchange(ref _restored, null)?.SetResult();
 
@@ -58,7 +74,11 @@ internal sealed class RelayLink
     {
         if (Delay > TimeSpan.Zero)
         {
-            await Task.WhenAll(OnOwnThreadAsync(() => CopyDelayed(client, server)), OnOwnThreadAsync(() => CopyDelayed(server, client))).ConfigureAwait(false);
+            await Task.WhenAll(
+                    OnOwnThreadAsync(() => CopyDelayed(client, server)),
+                    OnOwnThreadAsync(() => CopyDelayed(server, client))
+                )
+                .ConfigureAwait(false);
             return;
         }
 
@@ -108,7 +128,9 @@ internal sealed class RelayLink
         }
     }
 
-    /// <summary>Queues bytes behind those of all connections, and returns how long it takes until they are through.</summary>
+    /// <summary>
+    /// Queues bytes behind those of all connections, and returns how long it takes until they are through.
+    /// </summary>
     private TimeSpan Reserve(int bytes)
     {
         Interlocked.Add(ref _pacedBytes, bytes);

@@ -4,8 +4,10 @@ using System.Net.Sockets;
 namespace RaftStore.Testing.Network;
 
 /// <summary>A TCP port on loopback that stays available while its node is down.</summary>
-/// <remarks>The port is below the ephemeral port range. This object reserves the TCP port by binding the UDP port with the same number. Other test clusters
-/// skip reserved ports, even across processes.</remarks>
+/// <remarks>
+/// The port is below the ephemeral port range. This object reserves the TCP port by binding the UDP port with the same
+/// number. Other test clusters skip reserved ports, even across processes.
+/// </remarks>
 internal sealed class ReservedPort : IDisposable
 {
     private const int First = 20_000;

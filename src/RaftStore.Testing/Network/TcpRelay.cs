@@ -4,8 +4,10 @@ using System.Net.Sockets;
 
 namespace RaftStore.Testing.Network;
 
-/// <summary>Forwards TCP connections on loopback over a <see cref="RelayLink"/>. Like nginx, it accepts a connection first, and closes it if the target
-/// refuses. It also accepts while the link is cut.</summary>
+/// <summary>
+/// Forwards TCP connections on loopback over a <see cref="RelayLink"/>. Like nginx, it accepts a connection first, and
+/// closes it if the target refuses. It also accepts while the link is cut.
+/// </summary>
 internal sealed class TcpRelay : IDisposable
 {
     private readonly CancellationTokenSource _disposed = new();
@@ -31,10 +33,17 @@ internal sealed class TcpRelay : IDisposable
 
     public IPEndPoint Address { get; }
 
-    /// <summary>Connects to <paramref name="target"/> over a link. This method throws if the target refuses the connection. A relay that listens on a port
-    /// could not pass on the refusal, because it accepts the client first.</summary>
+    /// <summary>
+    /// Connects to <paramref name="target"/> over a link. This method throws if the target refuses the connection. A
+    /// relay that listens on a port could not pass on the refusal, because it accepts the client first.
+    /// </summary>
     /// <param name="closed">Closes the connection.</param>
-    public static async Task<Stream> ConnectAsync(EndPoint target, RelayLink link, CancellationToken closed, CancellationToken cancellationToken)
+    public static async Task<Stream> ConnectAsync(
+        EndPoint target,
+        RelayLink link,
+        CancellationToken closed,
+        CancellationToken cancellationToken
+    )
     {
         Socket near = NewSocket();
         Socket far = new(SocketType.Stream, ProtocolType.Tcp);
@@ -79,7 +88,8 @@ internal sealed class TcpRelay : IDisposable
         _disposed.Cancel();
     }
 
-    private static Socket NewSocket() => new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+    private static Socket NewSocket() =>
+        new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
 
     private static void Reset(KeyValuePair<Socket, Socket> connection)
     {
@@ -88,8 +98,15 @@ internal sealed class TcpRelay : IDisposable
     }
 
     /// <summary>Copies both ways until either side closes, and then closes both sockets.</summary>
-    /// <param name="target">The address that the <paramref name="server"/> socket connects to; null if the socket is already connected.</param>
-    private static async Task ForwardAsync(Socket client, Socket server, EndPoint? target, RelayLink link, CancellationToken closed)
+    /// <param name="target">The address that the <paramref name="server"/> socket connects to; null if the socket is
+    /// already connected.</param>
+    private static async Task ForwardAsync(
+        Socket client,
+        Socket server,
+        EndPoint? target,
+        RelayLink link,
+        CancellationToken closed
+    )
     {
         using (client)
         using (server)

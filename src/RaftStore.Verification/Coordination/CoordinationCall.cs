@@ -9,7 +9,9 @@ public enum CallKind
     /// <summary>Renews the lease.</summary>
     Renewal,
 
-    /// <summary>A write that uses a lease, a session or a lock's fencing token. All keys of a lease are written at once.</summary>
+    /// <summary>
+    /// A write that uses a lease, a session or a lock's fencing token. All keys of a lease are written at once.
+    /// </summary>
     Write,
 
     /// <summary>A read of a lease's keys or of a session's key. The read is linearizable.</summary>
@@ -25,11 +27,16 @@ public enum CallOutcome
     /// <summary>The request succeeded.</summary>
     Done,
 
-    /// <summary>The request was refused because the lease, the session or the lock ownership has ended, or because the quota has no space.</summary>
+    /// <summary>
+    /// The request was refused because the lease, the session or the lock ownership has ended, or because the quota has
+    /// no space.
+    /// </summary>
     Gone,
 
-    /// <summary>The request failed and changed nothing. Refusals caused by an ended lease, session or lock, or by a full quota, are <see cref="Gone"/>
-    /// instead.</summary>
+    /// <summary>
+    /// The request failed and changed nothing. Refusals caused by an ended lease, session or lock, or by a full quota,
+    /// are <see cref="Gone"/> instead.
+    /// </summary>
     NotApplied,
 
     /// <summary>The request may take effect at any time after it was sent, or never.</summary>
@@ -40,14 +47,18 @@ public enum CallOutcome
 /// <param name="Kind">The kind of request.</param>
 /// <param name="Outcome">The outcome, as the client saw it.</param>
 /// <param name="Node">The node's name.</param>
-/// <param name="SentUs">A timestamp taken before the request was sent, in microseconds on the clock that all clients share.</param>
+/// <param name="SentUs">
+/// A timestamp taken before the request was sent, in microseconds on the clock that all clients share.
+/// </param>
 /// <param name="CompletedUs">A timestamp taken after the response arrived, or after the client gave up.</param>
 public sealed record CoordinationCall(CallKind Kind, CallOutcome Outcome, string Node, long SentUs, long CompletedUs)
 {
     /// <summary>The id of the granted lease. Opening a session or acquiring a lock also grants a lease.</summary>
     public long Lease { get; init; }
 
-    /// <summary>The revision that a write created. For the grant of a lock, the revision is the fencing token.</summary>
+    /// <summary>
+    /// The revision that a write created. For the grant of a lock, the revision is the fencing token.
+    /// </summary>
     public long Revision { get; init; }
 
     /// <summary>The number of the lease's keys that a read returned.</summary>
@@ -59,7 +70,9 @@ public sealed record CoordinationCall(CallKind Kind, CallOutcome Outcome, string
     /// <summary>The version of the session's key: the number of writes to that key.</summary>
     public long Version { get; init; }
 
-    /// <summary>The fencing token and revision of the value that this write overwrote; null if there was none.</summary>
+    /// <summary>
+    /// The fencing token and revision of the value that this write overwrote; null if there was none.
+    /// </summary>
     public (long Token, long Revision)? Replaced { get; init; }
 
     /// <summary>What a read saw under a quota's prefix; null for other requests.</summary>

@@ -1,7 +1,9 @@
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>Checks that a lease never expires early, that its keys are deleted together, and that neither the lease nor its keys reappear. A lease may expire
-/// late, because cluster time does not advance without a leader.</summary>
+/// <summary>
+/// Checks that a lease never expires early, that its keys are deleted together, and that neither the lease nor its keys
+/// reappear. A lease may expire late, because cluster time does not advance without a leader.
+/// </summary>
 public static class LeaseModel
 {
     /// <summary>How many keys a client attaches to a lease, all in one transaction.</summary>
@@ -16,7 +18,9 @@ public static class LeaseModel
         long safeUntilUs = lease.SafeUntilUs();
         bool hadKeys = false;
         CoordinationCall? end = null;
-        foreach (CoordinationCall call in lease.Calls.Where(call => call.Outcome is CallOutcome.Done or CallOutcome.Gone))
+        foreach (
+            CoordinationCall call in lease.Calls.Where(call => call.Outcome is CallOutcome.Done or CallOutcome.Gone)
+        )
         {
             if (call.Keys is not (0 or Keys))
             {
@@ -29,7 +33,8 @@ public static class LeaseModel
                 return new RuleViolation(subject, "came back", $"it was gone after {end}, but {call} found it");
             }
 
-            // Finding no keys proves that the lease has ended only if an earlier response confirmed that the keys were written.
+            // Finding no keys proves that the lease has ended only if an earlier response confirmed that the keys were
+            // written.
             hadKeys |= isAlive && call.Kind is CallKind.Write or CallKind.Read;
             if (call.Outcome == CallOutcome.Gone || call.Kind == CallKind.Release || (hadKeys && !isAlive))
             {
@@ -38,6 +43,11 @@ public static class LeaseModel
         }
 
         return end?.CompletedUs < safeUntilUs
-            ? new RuleViolation(subject, "ended early", $"it had to last until {safeUntilUs / 1e6:0.000} s, but {end} found it gone") : null;
+            ? new RuleViolation(
+                subject,
+                "ended early",
+                $"it had to last until {safeUntilUs / 1e6:0.000} s, but {end} found it gone"
+            )
+            : null;
     }
 }

@@ -1,9 +1,13 @@
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after one with a higher token. Each
-/// acquisition of the lock is also checked as a lease.</summary>
-/// <remarks>Grants with an unknown outcome are left out. Omitting a grant is safe, because the rules hold for any two lock holders, even if another client held
-/// the lock in between.</remarks>
+/// <summary>
+/// Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after
+/// one with a higher token. Each acquisition of the lock is also checked as a lease.
+/// </summary>
+/// <remarks>
+/// Grants with an unknown outcome are left out. Omitting a grant is safe, because the rules hold for any two lock
+/// holders, even if another client held the lock in between.
+/// </remarks>
 public static class LockModel
 {
     /// <summary>The broken rules; empty if there are none.</summary>
@@ -13,14 +17,15 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         Dictionary<long, RuleViolation> lateWrites = FindLateWrites(byToken.SelectMany(AppliedWrites));
 
-        // Among the grants with a higher fencing token than the current holder's, next is the one with the lowest token, and first is the one that was
-        // acknowledged earliest.
+        // Among the grants with a higher fencing token than the current holder's, next is the one with the lowest
+        // token, and first is the one that was acknowledged earliest.
         CoordinationCall? next = null;
         CoordinationCall? first = null;
         foreach (Lifetime hold in byToken)
         {
             RuleViolation? violation = next is null ? null : Compare(hold, next, first!);
-            violation ??= lateWrites.GetValueOrDefault(TokenOf(hold)) ?? LeaseModel.Check(hold, SubjectOf(TokenOf(hold)));
+            violation ??= lateWrites.GetValueOrDefault(TokenOf(hold))
+                ?? LeaseModel.Check(hold, SubjectOf(TokenOf(hold)));
             if (violation is not null)
             {
                 yield return violation;
@@ -47,8 +52,14 @@ public static class LockModel
                 continue;
             }
 
-            late.TryAdd(write.Token, new RuleViolation(SubjectOf(write.Token), "wrote after a later holder",
-                $"it wrote revision {write.Revision}, but token {highest.Token} wrote revision {highest.Revision}"));
+            late.TryAdd(
+                write.Token,
+                new RuleViolation(
+                    SubjectOf(write.Token),
+                    "wrote after a later holder",
+                    $"it wrote revision {write.Revision}, but token {highest.Token} wrote revision {highest.Revision}"
+                )
+            );
         }
 
         return late;
@@ -64,15 +75,27 @@ public static class LockModel
 
         if (first.CompletedUs < hold.Grant.SentUs)
         {
-            return new RuleViolation(subject, "came after a higher one", $"{first} got token {first.Revision} before {hold.Grant}");
+            return new RuleViolation(
+                subject,
+                "came after a higher one",
+                $"{first} got token {first.Revision} before {hold.Grant}"
+            );
         }
 
         long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Calls.Last(call => call.IsDone).SentUs);
-        return first.CompletedUs >= heldUntilUs ? null : new RuleViolation(
-            subject, "overlapped another holder", $"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}");
+        return first.CompletedUs >= heldUntilUs
+            ? null
+            : new RuleViolation(
+                subject,
+                "overlapped another holder",
+                $"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"
+            );
     }
 
-    /// <summary>The writes that were certainly applied: every acknowledged write, and every write whose value an acknowledged write overwrote.</summary>
+    /// <summary>
+    /// The writes that were certainly applied: every acknowledged write, and every write whose value an acknowledged
+    /// write overwrote.
+    /// </summary>
     private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
         foreach (CoordinationCall write in hold.Calls.Where(call => call is { Kind: CallKind.Write, IsDone: true }))

@@ -10,15 +10,30 @@ internal static class KeyEvents
     public static KeyEvent? Of(Operation operation, RevisionLowerBound floor, out string? contradiction)
     {
         contradiction = null;
-        if (operation.Outcome == OperationOutcome.NotApplied || (operation.Outcome == OperationOutcome.Unknown && !operation.IsWrite))
+        if (
+            operation.Outcome == OperationOutcome.NotApplied
+            || (operation.Outcome == OperationOutcome.Unknown && !operation.IsWrite)
+        )
         {
             return null;
         }
 
-        KeyEvent blank = new() { Source = operation, From = operation.InvokedAt, Floor = floor };
+        KeyEvent blank = new()
+        {
+            Source = operation,
+            From = operation.InvokedAt,
+            Floor = floor,
+        };
         if (operation.Outcome == OperationOutcome.Unknown)
         {
-            return Conditioned(blank with { Effect = EffectOf(operation), Written = WrittenBy(operation), IsCertain = false });
+            return Conditioned(
+                blank with
+                {
+                    Effect = EffectOf(operation),
+                    Written = WrittenBy(operation),
+                    IsCertain = false,
+                }
+            );
         }
 
         blank = blank with { To = operation.CompletedAt, Revision = operation.Revision };
@@ -31,14 +46,19 @@ internal static class KeyEvents
         {
             KeyEvent done = Conditioned(blank with { Effect = EffectOf(operation), Written = WrittenBy(operation) });
             return operation.Kind == OperationKind.Delete && done.Requirement == RequiredKeyState.Any
-                ? done with { Requirement = RequiredKeyState.Present }
+                ? done with
+                {
+                    Requirement = RequiredKeyState.Present,
+                }
                 : done;
         }
 
         return Failed(blank, operation, out contradiction);
     }
 
-    /// <summary>Converts a range operation into an event on one of its keys; null if the operation proves nothing about the key.</summary>
+    /// <summary>
+    /// Converts a range operation into an event on one of its keys; null if the operation proves nothing about the key.
+    /// </summary>
     /// <param name="item">The key's item in the response; null if the response did not include the key.</param>
     public static KeyEvent? OfRange(Operation operation, RangeReadItem? item, RevisionLowerBound floor)
     {
@@ -48,16 +68,41 @@ internal static class KeyEvents
             return null;
         }
 
-        KeyEvent blank = new() { Source = operation, From = operation.InvokedAt, Floor = floor };
+        KeyEvent blank = new()
+        {
+            Source = operation,
+            From = operation.InvokedAt,
+            Floor = floor,
+        };
         if (operation.Kind == OperationKind.Range)
         {
-            return Read(blank with { To = operation.CompletedAt, Revision = operation.Revision }, operation, item?.Value, item?.ModRevision ?? 0);
+            return Read(
+                blank with
+                {
+                    To = operation.CompletedAt,
+                    Revision = operation.Revision,
+                },
+                operation,
+                item?.Value,
+                item?.ModRevision ?? 0
+            );
         }
 
         // The response to a range deletion shows only whether any key was deleted, not which keys.
         return isUnknown ? blank with { Effect = KeyWriteEffect.Delete, IsCertain = false }
-            : operation.Changed ? blank with { Effect = KeyWriteEffect.Delete, To = operation.CompletedAt, Revision = operation.Revision }
-            : blank with { Requirement = RequiredKeyState.Absent, To = operation.CompletedAt, Revision = operation.Revision };
+            : operation.Changed
+                ? blank with
+                {
+                    Effect = KeyWriteEffect.Delete,
+                    To = operation.CompletedAt,
+                    Revision = operation.Revision,
+                }
+            : blank with
+            {
+                Requirement = RequiredKeyState.Absent,
+                To = operation.CompletedAt,
+                Revision = operation.Revision,
+            };
     }
 
     private static KeyEvent Read(KeyEvent blank, Operation operation, string? value, long modRevision)
@@ -73,13 +118,18 @@ internal static class KeyEvents
         };
     }
 
-    private static KeyEvent Conditioned(KeyEvent blank) => blank.Source.Condition switch
-    {
-        { IsAbsent: true } => blank with { Requirement = RequiredKeyState.Absent },
-        { IsExists: true } => blank with { Requirement = RequiredKeyState.Present },
-        { IsRevision: true } condition => blank with { Requirement = RequiredKeyState.Revision, SeenRevision = condition.Revision },
-        _ => blank,
-    };
+    private static KeyEvent Conditioned(KeyEvent blank) =>
+        blank.Source.Condition switch
+        {
+            { IsAbsent: true } => blank with { Requirement = RequiredKeyState.Absent },
+            { IsExists: true } => blank with { Requirement = RequiredKeyState.Present },
+            { IsRevision: true } condition => blank with
+            {
+                Requirement = RequiredKeyState.Revision,
+                SeenRevision = condition.Revision,
+            },
+            _ => blank,
+        };
 
     /// <summary>Creates the event for a completed write that changed nothing.</summary>
     private static KeyEvent? Failed(KeyEvent blank, Operation operation, out string? contradiction)
@@ -89,17 +139,23 @@ internal static class KeyEvents
         contradiction = null;
         if (condition.IsNone)
         {
-            contradiction = operation.Kind == OperationKind.Put ? "an unconditional put was reported to have changed nothing" : null;
+            contradiction =
+                operation.Kind == OperationKind.Put
+                    ? "an unconditional put was reported to have changed nothing"
+                    : null;
             return blank with { Requirement = RequiredKeyState.Absent };
         }
 
-        bool heldAfterAll = (condition.IsAbsent && current == 0) || (condition.IsExists && current > 0)
+        bool heldAfterAll =
+            (condition.IsAbsent && current == 0)
+            || (condition.IsExists && current > 0)
             || (condition.IsRevision && current == condition.Revision);
         if (heldAfterAll)
         {
-            contradiction = current == 0
-                ? "the write was refused because the key exists, but the refusal says that it does not"
-                : $"the write was refused, although the refusal reports the state that the condition required (revision {current})";
+            contradiction =
+                current == 0
+                    ? "the write was refused because the key exists, but the refusal says that it does not"
+                    : $"the write was refused, although the refusal reports the state that the condition required (revision {current})";
             return null;
         }
 
@@ -109,7 +165,9 @@ internal static class KeyEvents
             : blank with { Requirement = RequiredKeyState.NotRevision, SeenRevision = condition.Revision };
     }
 
-    private static KeyWriteEffect EffectOf(Operation operation) => operation.Kind == OperationKind.Put ? KeyWriteEffect.Write : KeyWriteEffect.Delete;
+    private static KeyWriteEffect EffectOf(Operation operation) =>
+        operation.Kind == OperationKind.Put ? KeyWriteEffect.Write : KeyWriteEffect.Delete;
 
-    private static string? WrittenBy(Operation operation) => operation.Kind == OperationKind.Put ? operation.Value : null;
+    private static string? WrittenBy(Operation operation) =>
+        operation.Kind == OperationKind.Put ? operation.Value : null;
 }

@@ -3,9 +3,15 @@ using static RaftStore.Verification.Operations.OperationFormatter;
 
 namespace RaftStore.Verification.Keys;
 
-/// <summary>What the responses prove directly about one key: which operation wrote each value, at which revision, and which operations read it.</summary>
-/// <remarks>Values are unique, so an observed value identifies its write and has only one revision. Three violations can be found without searching for an
-/// order: a dirty read, a write that took effect twice, and a read of a value before its write was sent.</remarks>
+/// <summary>
+/// What the responses prove directly about one key: which operation wrote each value, at which revision, and which
+/// operations read it.
+/// </summary>
+/// <remarks>
+/// Values are unique, so an observed value identifies its write and has only one revision. Three violations can be
+/// found without searching for an order: a dirty read, a write that took effect twice, and a read of a value before its
+/// write was sent.
+/// </remarks>
 internal sealed class KeyObservations
 {
     private readonly Dictionary<string, KeyEvent> _writers = [];
@@ -25,12 +31,18 @@ internal sealed class KeyObservations
     /// <summary>The first contradiction found; null if there is none.</summary>
     public HistoryContradiction? Contradiction { get; private set; }
 
-    /// <summary>Describes how a range read or a historical read contradicts the writes with known revisions; null if there is no contradiction.</summary>
+    /// <summary>
+    /// Describes how a range read or a historical read contradicts the writes with known revisions; null if there is no
+    /// contradiction.
+    /// </summary>
     public string? Disagreement { get; set; }
 
-    /// <summary>True if the revision is known for every write that can affect the check. If all write revisions are known, the key's state at any revision can
-    /// be looked up without a search.</summary>
-    public bool IsSettled => Events.TrueForAll(HasKnownPlace)
+    /// <summary>
+    /// True if the revision is known for every write that can affect the check. If all write revisions are known, the
+    /// key's state at any revision can be looked up without a search.
+    /// </summary>
+    public bool IsSettled =>
+        Events.TrueForAll(HasKnownPlace)
         && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 
     /// <summary>Collects what follows directly from a key's events, without searching for a linearization.</summary>
@@ -66,7 +78,8 @@ internal sealed class KeyObservations
         if (!_writers.TryAdd(entry.Written!, entry))
         {
             throw new ArgumentException(
-                $"Two operations write '{entry.Written}' to the key '{Key}'. Written values must be unique, or a read cannot tell whose write it saw.");
+                $"Two operations write '{entry.Written}' to the key '{Key}'. Written values must be unique, or a read cannot tell whose write it saw."
+            );
         }
 
         if (entry.Revision >= 0)
@@ -84,16 +97,27 @@ internal sealed class KeyObservations
         (Operation by, string value, long modRevision) = observation;
         if (!_writers.TryGetValue(value, out KeyEvent? writer))
         {
-            Contradict(_refused.TryGetValue(value, out Operation? refused)
-                ? new HistoryContradiction($"'{Short(Key)}' held '{Short(value)}', the value of a write that was reported as not applied", refused, by)
-                : new HistoryContradiction($"'{Short(Key)}' held '{Short(value)}', which no write explains", by));
+            Contradict(
+                _refused.TryGetValue(value, out Operation? refused)
+                    ? new HistoryContradiction(
+                        $"'{Short(Key)}' held '{Short(value)}', the value of a write that was reported as not applied",
+                        refused,
+                        by
+                    )
+                    : new HistoryContradiction($"'{Short(Key)}' held '{Short(value)}', which no write explains", by)
+            );
             return;
         }
 
         if (by.Outcome == OperationOutcome.Ok && by.CompletedAt < writer.From)
         {
-            Contradict(new HistoryContradiction($"'{Short(Key)}' held '{Short(value)}' before any client had begun to write it",
-                by, writer.Source));
+            Contradict(
+                new HistoryContradiction(
+                    $"'{Short(Key)}' held '{Short(value)}' before any client had begun to write it",
+                    by,
+                    writer.Source
+                )
+            );
         }
 
         if (!_firstSeen.TryGetValue(value, out Operation? first) || by.CompletedAt < first.CompletedAt)
@@ -106,9 +130,15 @@ internal sealed class KeyObservations
             Learn(value, modRevision, by);
             if (writer.Floor.Revision >= modRevision)
             {
-                Contradict(new HistoryContradiction(
-                    $"'{Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been returned before "
-                    + $"that write began", writer.Floor.By!, writer.Source, by));
+                Contradict(
+                    new HistoryContradiction(
+                        $"'{Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been returned before "
+                            + $"that write began",
+                        writer.Floor.By!,
+                        writer.Source,
+                        by
+                    )
+                );
             }
         }
     }
@@ -117,29 +147,45 @@ internal sealed class KeyObservations
     public bool HasSeen(string value) => _firstSeen.ContainsKey(value);
 
     /// <summary>When the value was first seen; <c>long.MaxValue</c> if no client saw it.</summary>
-    public long SeenAt(string value) => _firstSeen.TryGetValue(value, out Operation? first) ? first.CompletedAt : long.MaxValue;
+    public long SeenAt(string value) =>
+        _firstSeen.TryGetValue(value, out Operation? first) ? first.CompletedAt : long.MaxValue;
 
     /// <summary>The value written to this key at the given revision; null if unknown.</summary>
     public string? ValueOf(long revision) => _values.GetValueOrDefault(revision);
 
-    /// <summary>The write that produced the value. The value must have been seen by a client, or written by an acknowledged write.</summary>
+    /// <summary>
+    /// The write that produced the value. The value must have been seen by a client, or written by an acknowledged
+    /// write.
+    /// </summary>
     public KeyEvent WriterOf(string value) => _writers[value];
 
     /// <summary>The revision of a write that took effect; -1 if unknown.</summary>
     public long RevisionOf(KeyEvent write) =>
-        write.Revision >= 0 ? write.Revision : write.Written is not null && _revisions.TryGetValue(write.Written, out (long Revision, Operation By) told)
-            ? told.Revision : -1;
+        write.Revision >= 0 ? write.Revision
+        : write.Written is not null && _revisions.TryGetValue(write.Written, out (long Revision, Operation By) told)
+            ? told.Revision
+        : -1;
 
     /// <summary>The operation whose response showed at which revision the write took effect.</summary>
-    public Operation WitnessOf(KnownWrite write) => write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
-        ? told.By : write.Event.Source;
+    public Operation WitnessOf(KnownWrite write) =>
+        write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
+            ? told.By
+            : write.Event.Source;
 
-    /// <summary>The applied writes with known revisions, in order. Read this property only after all events have been added.</summary>
-    public KnownWrite[] Known => _known ??= [.. Events
-        .Where(entry => entry.Effect != KeyWriteEffect.None && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written))))
-        .Select(entry => new KnownWrite(RevisionOf(entry), entry.Written, entry))
-        .Where(write => write.Revision >= 0)
-        .OrderBy(write => write.Revision)];
+    /// <summary>
+    /// The applied writes with known revisions, in order. Read this property only after all events have been added.
+    /// </summary>
+    public KnownWrite[] Known =>
+        _known ??= [
+            .. Events
+                .Where(entry =>
+                    entry.Effect != KeyWriteEffect.None
+                    && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written)))
+                )
+                .Select(entry => new KnownWrite(RevisionOf(entry), entry.Written, entry))
+                .Where(write => write.Revision >= 0)
+                .OrderBy(write => write.Revision),
+        ];
 
     /// <summary>The last write with a known revision at or before the given revision; null if there is none.</summary>
     public KnownWrite? NewestUpTo(long revision)
@@ -156,32 +202,48 @@ internal sealed class KeyObservations
         return low == 0 ? null : known[low - 1];
     }
 
-    /// <summary>Records a contradiction. Only the first contradiction is kept, because it often causes the later ones.</summary>
+    /// <summary>
+    /// Records a contradiction. Only the first contradiction is kept, because it often causes the later ones.
+    /// </summary>
     public void Contradict(HistoryContradiction contradiction) => Contradiction ??= contradiction;
 
     private bool HasKnownPlace(KeyEvent entry) =>
         entry.Effect == KeyWriteEffect.None
-            || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == KeyWriteEffect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
+        || (
+            entry.IsCertain
+                ? RevisionOf(entry) >= 0
+                : entry.Effect == KeyWriteEffect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0)
+        );
 
     /// <summary>True if the event may depend on a write whose value no client saw.</summary>
-    private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is RequiredKeyState.Present or RequiredKeyState.NotRevision
+    private bool MayNeedUnseenWrite(KeyEvent entry) =>
+        entry.Requirement is RequiredKeyState.Present or RequiredKeyState.NotRevision
         || (entry.Requirement == RequiredKeyState.Revision && ValueOf(entry.SeenRevision) is null);
 
     private void Learn(string value, long revision, Operation by)
     {
         if (!_revisions.TryAdd(value, (revision, by)) && _revisions[value].Revision != revision)
         {
-            Contradict(new HistoryContradiction(
-                $"the responses say that '{Short(value)}' was written to '{Short(Key)}' at revision {_revisions[value].Revision} and at revision "
-                + $"{revision}: it took effect twice, or one response is wrong", _revisions[value].By, by));
+            Contradict(
+                new HistoryContradiction(
+                    $"the responses say that '{Short(value)}' was written to '{Short(Key)}' at revision {_revisions[value].Revision} and at revision "
+                        + $"{revision}: it took effect twice, or one response is wrong",
+                    _revisions[value].By,
+                    by
+                )
+            );
         }
 
         if (!_values.TryAdd(revision, value) && _values[revision] != value)
         {
             string other = _values[revision];
-            Contradict(new HistoryContradiction(
-                $"the responses say that revision {revision} of '{Short(Key)}' wrote both '{Short(other)}' and '{Short(value)}'",
-                _revisions[other].By, by));
+            Contradict(
+                new HistoryContradiction(
+                    $"the responses say that revision {revision} of '{Short(Key)}' wrote both '{Short(other)}' and '{Short(value)}'",
+                    _revisions[other].By,
+                    by
+                )
+            );
         }
     }
 }

@@ -19,8 +19,12 @@ internal static class OperationFormatter
                 return shown.Append('…').ToString();
             }
 
-            bool acts = Rune.GetUnicodeCategory(
-                rune) is UnicodeCategory.Control or UnicodeCategory.Format or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator;
+            bool acts =
+                Rune.GetUnicodeCategory(rune)
+                is UnicodeCategory.Control
+                    or UnicodeCategory.Format
+                    or UnicodeCategory.LineSeparator
+                    or UnicodeCategory.ParagraphSeparator;
             shown.Append(acts ? $"\\u{{{rune.Value:x}}}" : rune.ToString());
         }
 
@@ -29,10 +33,13 @@ internal static class OperationFormatter
 
     /// <summary>A sentence: who did what, when, and with what result.</summary>
     /// <param name="unitsPerSecond">Units of the clock per second; 0 if the clock does not measure time.</param>
-    /// <param name="key">For a range operation, the key whose result should be described; null to describe no key.</param>
+    /// <param name="key">
+    /// For a range operation, the key whose result should be described; null to describe no key.
+    /// </param>
     public static string Describe(Operation operation, long unitsPerSecond, string? key = null)
     {
-        string to = operation.Outcome == OperationOutcome.Unknown ? "on" : $"to {Time(operation.CompletedAt, unitsPerSecond)}";
+        string to =
+            operation.Outcome == OperationOutcome.Unknown ? "on" : $"to {Time(operation.CompletedAt, unitsPerSecond)}";
         return $"From {Time(operation.InvokedAt, unitsPerSecond)} {to}, client {operation.Client} {What(operation)}: {Result(operation, key)}.";
     }
 
@@ -91,7 +98,8 @@ internal static class OperationFormatter
         return index < 0 ? null : range.Items[index];
     }
 
-    private static string Among(Operation range, string? key) => key is null ? string.Empty
+    private static string Among(Operation range, string? key) =>
+        key is null ? string.Empty
         : Seen(range, key) is not { } item ? $", '{Short(key)}' not among them"
         : $", among them '{Short(key)}' = '{Short(item.Value)}'{(item.ModRevision > 0 ? $" of revision {item.ModRevision}" : string.Empty)}";
 
@@ -99,7 +107,8 @@ internal static class OperationFormatter
     public static string Capitalised(string sentence) => char.ToUpperInvariant(sentence[0]) + sentence[1..];
 
     /// <summary>Formats a time of the history's clock.</summary>
-    public static string Time(long time, long unitsPerSecond) => unitsPerSecond <= 0
-        ? time.ToString(CultureInfo.InvariantCulture)
-        : $"{time / (decimal)unitsPerSecond:0.000000} s";
+    public static string Time(long time, long unitsPerSecond) =>
+        unitsPerSecond <= 0
+            ? time.ToString(CultureInfo.InvariantCulture)
+            : $"{time / (decimal)unitsPerSecond:0.000000} s";
 }

@@ -28,8 +28,10 @@ public readonly record struct Precondition
     /// <summary>The key exists.</summary>
     public static Precondition IfExists => new(PreconditionKind.Exists);
 
-    /// <summary>The revision that the condition requires; 0 if the key must be absent. This property applies only to conditions that require a revision or an
-    /// absent key.</summary>
+    /// <summary>
+    /// The revision that the condition requires; 0 if the key must be absent. This property applies only to conditions
+    /// that require a revision or an absent key.
+    /// </summary>
     public long Revision { get; }
 
     /// <summary>True if there is no condition.</summary>

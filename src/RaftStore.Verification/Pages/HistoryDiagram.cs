@@ -4,10 +4,16 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Pages;
 
-/// <summary>Draws the operations of a violation, with one lane per client. Concurrent operations on the same key are drawn too, for context.</summary>
+/// <summary>
+/// Draws the operations of a violation, with one lane per client. Concurrent operations on the same key are drawn too,
+/// for context.
+/// </summary>
 internal sealed class HistoryDiagram
 {
-    /// <summary>Maximum number of operations that are drawn only for context: enough to show what was happening, few enough to stay readable.</summary>
+    /// <summary>
+    /// Maximum number of operations that are drawn only for context: enough to show what was happening, few enough to
+    /// stay readable.
+    /// </summary>
     private const int MaxOthers = 160;
 
     /// <summary>Maximum number of a violation's operations in the drawing.</summary>
@@ -31,35 +37,65 @@ internal sealed class HistoryDiagram
         _unitsPerSecond = unitsPerSecond;
         _key = violation.Key;
         Operation[] piece = [.. violation.Piece.Take(MaxPiece)];
-        long lastEnd = piece.Max(operation => operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : operation.CompletedAt);
-        long End(Operation operation) => operation.Outcome == OperationOutcome.Unknown ? Math.Max(lastEnd, operation.InvokedAt) : operation.CompletedAt;
+        long lastEnd = piece.Max(operation =>
+            operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : operation.CompletedAt
+        );
+        long End(Operation operation) =>
+            operation.Outcome == OperationOutcome.Unknown
+                ? Math.Max(lastEnd, operation.InvokedAt)
+                : operation.CompletedAt;
         _time = new TimeAxis(
-            piece.Select(operation => (operation.InvokedAt, operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation))), Left,
-            Width);
+            piece.Select(operation =>
+                (
+                    operation.InvokedAt,
+                    operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation)
+                )
+            ),
+            Left,
+            Width
+        );
         HashSet<Operation> pieceSet = new(piece, ReferenceEqualityComparer.Instance);
         IEnumerable<Operation> others = history
-            .Where(operation => operation.Covers(violation.Key) && !pieceSet.Contains(operation) && operation.Outcome != OperationOutcome.NotApplied
-                && _time.Shows(operation.InvokedAt, operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation)))
+            .Where(operation =>
+                operation.Covers(violation.Key)
+                && !pieceSet.Contains(operation)
+                && operation.Outcome != OperationOutcome.NotApplied
+                && _time.Shows(
+                    operation.InvokedAt,
+                    operation.Outcome == OperationOutcome.Unknown ? operation.InvokedAt : End(operation)
+                )
+            )
             .OrderBy(operation => piece.Min(one => Math.Abs(one.InvokedAt - operation.InvokedAt)))
             .Take(MaxOthers);
         foreach (Operation operation in piece)
         {
-            _bars.Add(new OperationBar(operation, _bars.Count + 1, _time.X(operation.InvokedAt), _time.X(End(operation))));
+            _bars.Add(
+                new OperationBar(operation, _bars.Count + 1, _time.X(operation.InvokedAt), _time.X(End(operation)))
+            );
         }
 
-        _bars.AddRange(others.Select(operation => new OperationBar(operation, 0, _time.X(operation.InvokedAt), _time.X(End(operation)))));
+        _bars.AddRange(
+            others.Select(operation => new OperationBar(
+                operation,
+                0,
+                _time.X(operation.InvokedAt),
+                _time.X(End(operation))
+            ))
+        );
         _height = LayOut();
     }
 
     /// <summary>Returns the drawing as one SVG element.</summary>
-    public static string Svg(Violation violation, IReadOnlyList<Operation> history, long unitsPerSecond)
-        => new HistoryDiagram(violation, history, unitsPerSecond).Draw();
+    public static string Svg(Violation violation, IReadOnlyList<Operation> history, long unitsPerSecond) =>
+        new HistoryDiagram(violation, history, unitsPerSecond).Draw();
 
     /// <summary>Gives each client a lane, with one row for each of the client's concurrent operations.</summary>
     private double LayOut()
     {
         double y = Top;
-        foreach (IGrouping<int, OperationBar> lane in _bars.GroupBy(bar => bar.Operation.Client).OrderBy(lane => lane.Key))
+        foreach (
+            IGrouping<int, OperationBar> lane in _bars.GroupBy(bar => bar.Operation.Client).OrderBy(lane => lane.Key)
+        )
         {
             List<double> ends = [];
             foreach (OperationBar bar in lane.OrderBy(bar => bar.X))
@@ -86,13 +122,17 @@ internal sealed class HistoryDiagram
     {
         StringBuilder svg = new();
         double width = _time.Right + 14;
-        svg.Append(CultureInfo.InvariantCulture,
-            $"<svg width=\"{Html.Number(width)}\" height=\"{Html.Number(_height + 8)}\" role=\"img\" aria-label=\"The operations over time\">\n");
+        svg.Append(
+            CultureInfo.InvariantCulture,
+            $"<svg width=\"{Html.Number(width)}\" height=\"{Html.Number(_height + 8)}\" role=\"img\" aria-label=\"The operations over time\">\n"
+        );
         foreach ((int client, (double y, int rows)) in _lanes)
         {
-            svg.Append(CultureInfo.InvariantCulture,
+            svg.Append(
+                CultureInfo.InvariantCulture,
                 $"<rect class=\"lane\" x=\"0\" y=\"{Html.Number(y)}\" width=\"{Html.Number(width)}\" height=\"{Html.Number((rows * RowHeight) + 5)}\" "
-                + $"rx=\"5\"/><text class=\"soft\" x=\"10\" y=\"{Html.Number(y + 18)}\">client {client}</text>\n");
+                    + $"rx=\"5\"/><text class=\"soft\" x=\"10\" y=\"{Html.Number(y + 18)}\">client {client}</text>\n"
+            );
         }
 
         DrawTime(svg);
@@ -114,27 +154,35 @@ internal sealed class HistoryDiagram
             {
                 double at = x + (width * mark / marks);
                 long time = from + ((to - from) * mark / marks);
-                svg.Append(CultureInfo.InvariantCulture,
-                    $"<line class=\"rule\" x1=\"{Html.Number(at)}\" x2=\"{Html.Number(at)}\" y1=\"{Html.Number(Top - 6)}\" y2=\"{Html.Number(_height)}\"/>");
+                svg.Append(
+                    CultureInfo.InvariantCulture,
+                    $"<line class=\"rule\" x1=\"{Html.Number(at)}\" x2=\"{Html.Number(at)}\" y1=\"{Html.Number(Top - 6)}\" y2=\"{Html.Number(_height)}\"/>"
+                );
                 if (mark < marks)
                 {
-                    svg.Append(CultureInfo.InvariantCulture, $"<text class=\"soft\" x=\"{Html.Number(at)}\" y=\"16\">{Html.Escape(Label(time))}</text>");
+                    svg.Append(
+                        CultureInfo.InvariantCulture,
+                        $"<text class=\"soft\" x=\"{Html.Number(at)}\" y=\"16\">{Html.Escape(Label(time))}</text>"
+                    );
                 }
             }
 
             if (i > 0)
             {
-                svg.Append(CultureInfo.InvariantCulture,
-                    $"<line class=\"cut\" x1=\"{Html.Number(x - 23)}\" x2=\"{Html.Number(x - 23)}\" y1=\"4\" y2=\"{Html.Number(_height)}\"/>");
+                svg.Append(
+                    CultureInfo.InvariantCulture,
+                    $"<line class=\"cut\" x1=\"{Html.Number(x - 23)}\" x2=\"{Html.Number(x - 23)}\" y1=\"4\" y2=\"{Html.Number(_height)}\"/>"
+                );
             }
         }
 
         svg.Append('\n');
     }
 
-    private string Label(long time) => _unitsPerSecond <= 0
-        ? time.ToString(CultureInfo.InvariantCulture)
-        : $"{time / (double)_unitsPerSecond:0.0000} s";
+    private string Label(long time) =>
+        _unitsPerSecond <= 0
+            ? time.ToString(CultureInfo.InvariantCulture)
+            : $"{time / (double)_unitsPerSecond:0.0000} s";
 
     private void DrawBar(StringBuilder svg, OperationBar bar)
     {
@@ -146,36 +194,52 @@ internal sealed class HistoryDiagram
             _ => operation.IsWrite && !operation.Changed ? "refused" : "ok",
         };
         double width = Math.Max(5, bar.Right - bar.X);
-        string tip = bar.Number > 0
-            ? $"{bar.Number}. {OperationFormatter.Describe(operation, _unitsPerSecond, _key)}" : OperationFormatter.Describe(operation, _unitsPerSecond, _key);
-        svg.Append(CultureInfo.InvariantCulture,
+        string tip =
+            bar.Number > 0
+                ? $"{bar.Number}. {OperationFormatter.Describe(operation, _unitsPerSecond, _key)}"
+                : OperationFormatter.Describe(operation, _unitsPerSecond, _key);
+        svg.Append(
+            CultureInfo.InvariantCulture,
             $"<g><title>{Html.Escape(tip)}</title><rect class=\"bar {kind}{(bar.Number > 0 ? " piece" : string.Empty)}\" x=\"{Html.Number(bar.X)}\" "
-            + $"y=\"{Html.Number(bar.Y)}\" width=\"{Html.Number(width)}\" height=\"{BarHeight}\" rx=\"4\"/>");
+                + $"y=\"{Html.Number(bar.Y)}\" width=\"{Html.Number(width)}\" height=\"{BarHeight}\" rx=\"4\"/>"
+        );
         string text = bar.Number > 0 ? $"{bar.Number}  {Caption(operation)}" : Caption(operation);
         int fits = (int)((width - 8) / 6.6);
         if (bar.Number > 0 || fits >= text.Length)
         {
-            text = fits >= text.Length ? text : fits >= 4 ? text[..(fits - 1)] + "…" : bar.Number.ToString(CultureInfo.InvariantCulture);
+            text =
+                fits >= text.Length ? text
+                : fits >= 4 ? text[..(fits - 1)] + "…"
+                : bar.Number.ToString(CultureInfo.InvariantCulture);
             bool isInside = fits >= text.Length;
-            svg.Append(CultureInfo.InvariantCulture,
+            svg.Append(
+                CultureInfo.InvariantCulture,
                 $"<text class=\"{(!isInside ? "tag" : bar.Number > 0 ? "in" : "beside")}\" "
-                + $"x=\"{Html.Number(isInside ? bar.X + 5 : bar.X + width + 3)}\" y=\"{Html.Number(bar.Y + 14)}\">{Html.Escape(text)}</text>");
+                    + $"x=\"{Html.Number(isInside ? bar.X + 5 : bar.X + width + 3)}\" y=\"{Html.Number(bar.Y + 14)}\">{Html.Escape(text)}</text>"
+            );
         }
 
         svg.Append("</g>\n");
     }
 
-    private string Caption(Operation operation) => operation.Kind switch
-    {
-        OperationKind.Get => operation.Value is null ? "read: none" : $"read {OperationFormatter.Short(operation.Value)}",
-        OperationKind.Put => $"write {OperationFormatter.Short(operation.Value!)}",
-        OperationKind.Delete => "delete",
-        OperationKind.Range => $"list: {(OperationFormatter.Seen(operation, _key) is { } item ? OperationFormatter.Short(item.Value) : "none")}",
-        OperationKind.DeleteRange => "delete range",
-        _ => throw new ArgumentOutOfRangeException(nameof(operation), operation.Kind, null),
-    };
+    private string Caption(Operation operation) =>
+        operation.Kind switch
+        {
+            OperationKind.Get => operation.Value is null
+                ? "read: none"
+                : $"read {OperationFormatter.Short(operation.Value)}",
+            OperationKind.Put => $"write {OperationFormatter.Short(operation.Value!)}",
+            OperationKind.Delete => "delete",
+            OperationKind.Range =>
+                $"list: {(OperationFormatter.Seen(operation, _key) is { } item ? OperationFormatter.Short(item.Value) : "none")}",
+            OperationKind.DeleteRange => "delete range",
+            _ => throw new ArgumentOutOfRangeException(nameof(operation), operation.Kind, null),
+        };
 
-    /// <summary>An operation in the drawing. The violation's operations are numbered in order; all other operations have the number 0.</summary>
+    /// <summary>
+    /// An operation in the drawing. The violation's operations are numbered in order; all other operations have the
+    /// number 0.
+    /// </summary>
     private sealed class OperationBar(Operation operation, int number, double x, double right)
     {
         public Operation Operation { get; } = operation;

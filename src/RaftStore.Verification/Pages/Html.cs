@@ -3,11 +3,15 @@ using System.Text;
 
 namespace RaftStore.Verification.Pages;
 
-/// <summary>Formats and escapes text for HTML and SVG. All external text must go through <see cref="Escape"/>.</summary>
+/// <summary>
+/// Formats and escapes text for HTML and SVG. All external text must go through <see cref="Escape"/>.
+/// </summary>
 public static class Html
 {
-    /// <summary>Escapes text so that an element or a quoted attribute shows it unchanged. Control characters, which are not allowed in a page, become
-    /// U+FFFD.</summary>
+    /// <summary>
+    /// Escapes text so that an element or a quoted attribute shows it unchanged. Control characters, which are not
+    /// allowed in a page, become U+FFFD.
+    /// </summary>
     public static string Escape(string text)
     {
         ArgumentNullException.ThrowIfNull(text);

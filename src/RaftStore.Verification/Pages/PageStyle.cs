@@ -1,6 +1,8 @@
 namespace RaftStore.Verification.Pages;
 
-/// <summary>The style sheet that all pages share. The style sheet has a light and a dark theme, and loads no external resources.</summary>
+/// <summary>
+/// The style sheet that all pages share. The style sheet has a light and a dark theme, and loads no external resources.
+/// </summary>
 public static class PageStyle
 {
     /// <summary>The style sheet.</summary>

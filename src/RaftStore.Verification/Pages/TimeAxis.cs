@@ -1,7 +1,9 @@
 namespace RaftStore.Verification.Pages;
 
-/// <summary>A time axis that shows only the periods with activity and cuts out the rest. On a linear axis that spans minutes, a 1 ms operation would be too
-/// small to see.</summary>
+/// <summary>
+/// A time axis that shows only the periods with activity and cuts out the rest. On a linear axis that spans minutes, a
+/// 1 ms operation would be too small to see.
+/// </summary>
 internal sealed class TimeAxis
 {
     private const double CutWidth = 46;
@@ -10,7 +12,9 @@ internal sealed class TimeAxis
     private readonly List<(long From, long To, double X, double Width)> _periods = [];
 
     /// <param name="spans">The periods that must be visible, each with its start before its end; at least one.</param>
-    /// <param name="width">The width of the axis. The axis exceeds the requested width if the visible periods need more space.</param>
+    /// <param name="width">
+    /// The width of the axis. The axis exceeds the requested width if the visible periods need more space.
+    /// </param>
     public TimeAxis(IEnumerable<(long From, long To)> spans, double left, double width)
     {
         List<(long From, long To)> merged = Merge([.. spans.OrderBy(span => span.From)]);
@@ -36,7 +40,9 @@ internal sealed class TimeAxis
     /// <summary>Whether the axis shows any part of the given time span.</summary>
     public bool Shows(long from, long to) => _periods.Exists(stretch => from <= stretch.To && to >= stretch.From);
 
-    /// <summary>The x coordinate of a time. A time that was cut out of the axis maps to the position of the cut.</summary>
+    /// <summary>
+    /// The x coordinate of a time. A time that was cut out of the axis maps to the position of the cut.
+    /// </summary>
     public double X(long time)
     {
         foreach ((long from, long to, double x, double width) in _periods)
@@ -50,8 +56,10 @@ internal sealed class TimeAxis
         return Right;
     }
 
-    /// <summary>Merges neighbouring time periods if the gap between them is shorter than the longest period. Each resulting period is padded on both
-    /// sides.</summary>
+    /// <summary>
+    /// Merges neighbouring time periods if the gap between them is shorter than the longest period. Each resulting
+    /// period is padded on both sides.
+    /// </summary>
     private static List<(long From, long To)> Merge(List<(long From, long To)> spans)
     {
         long longest = Math.Max(1, spans.Max(span => span.To - span.From));

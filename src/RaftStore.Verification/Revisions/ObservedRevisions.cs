@@ -3,10 +3,15 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Revisions;
 
-/// <summary>Tracks when any client first saw each revision, across all keys. Checks each request against the revisions that were seen before it was
-/// sent.</summary>
-/// <remarks>The store has a single revision that only increases. A request sent after a response must be ordered after that response. After a response at
-/// revision S, a new read must return at least S, and a new write must create a revision above S.</remarks>
+/// <summary>
+/// Tracks when any client first saw each revision, across all keys. Checks each request against the revisions that were
+/// seen before it was sent.
+/// </summary>
+/// <remarks>
+/// The store has a single revision that only increases. A request sent after a response must be ordered after that
+/// response. After a response at revision S, a new read must return at least S, and a new write must create a revision
+/// above S.
+/// </remarks>
 internal sealed class ObservedRevisions
 {
     private readonly Operation[] _completed;
@@ -16,8 +21,12 @@ internal sealed class ObservedRevisions
 
     public ObservedRevisions(IEnumerable<Operation> history)
     {
-        _completed = [.. history.Where(operation => operation.Outcome == OperationOutcome.Ok && HighestRevision(operation) >= 0)
-            .OrderBy(operation => operation.CompletedAt)];
+        _completed =
+        [
+            .. history
+                .Where(operation => operation.Outcome == OperationOutcome.Ok && HighestRevision(operation) >= 0)
+                .OrderBy(operation => operation.CompletedAt),
+        ];
         _times = [.. _completed.Select(operation => operation.CompletedAt)];
         _revisions = [.. _completed.Select(HighestRevision)];
         _highest = new int[_completed.Length];
@@ -29,24 +38,33 @@ internal sealed class ObservedRevisions
 
     /// <summary>The highest revision in any response before a given time.</summary>
     public RevisionLowerBound Before(long time) =>
-        IndexBefore(time) is int index && index >= 0 ? new RevisionLowerBound(_revisions[index], _completed[index]) : RevisionLowerBound.None;
+        IndexBefore(time) is int index && index >= 0
+            ? new RevisionLowerBound(_revisions[index], _completed[index])
+            : RevisionLowerBound.None;
 
-    /// <summary>Finds impossible revisions and stale responses. A response is stale if a client had seen a higher revision before the request was
-    /// sent.</summary>
+    /// <summary>
+    /// Finds impossible revisions and stale responses. A response is stale if a client had seen a higher revision
+    /// before the request was sent.
+    /// </summary>
     public IEnumerable<HistoryContradiction> Check(IEnumerable<Operation> history)
     {
         foreach (Operation operation in history.Where(operation => operation.Outcome == OperationOutcome.Ok))
         {
             int index = operation.Revision < 0 ? -1 : IndexBefore(operation.InvokedAt);
             long before = index < 0 ? -1 : _revisions[index];
-            if (operation.IsWrite && operation.Changed ? before >= 0 && operation.Revision <= before : operation.Revision < before)
+            if (
+                operation.IsWrite && operation.Changed
+                    ? before >= 0 && operation.Revision <= before
+                    : operation.Revision < before
+            )
             {
                 yield return new HistoryContradiction(
                     operation.IsWrite && operation.Changed
                         ? $"a write got revision {operation.Revision}, although revision {before} had been returned before it began"
                         : $"a response was at revision {operation.Revision}, although revision {before} had been returned before the request was sent",
                     _completed[index],
-                    operation);
+                    operation
+                );
             }
 
             if (operation.Revision >= 0 && ImpossibleRevision(operation) is { } impossible)
@@ -56,7 +74,9 @@ internal sealed class ObservedRevisions
         }
     }
 
-    /// <summary>The highest revision in a response: either the store's revision or the revision of a returned item.</summary>
+    /// <summary>
+    /// The highest revision in a response: either the store's revision or the revision of a returned item.
+    /// </summary>
     private static long HighestRevision(Operation operation)
     {
         long told = Math.Max(operation.Revision, Math.Max(operation.ModRevision, operation.AtRevision));
@@ -76,7 +96,10 @@ internal sealed class ObservedRevisions
         }
 
         long at = operation.AtRevision >= 0 ? operation.AtRevision : operation.Revision;
-        long shown = operation.Items.Select(item => item.ModRevision).Append(operation.Changed ? -1 : operation.ModRevision).Max();
+        long shown = operation
+            .Items.Select(item => item.ModRevision)
+            .Append(operation.Changed ? -1 : operation.ModRevision)
+            .Max();
         return shown > at ? $"a response at revision {at} shows something written later, at revision {shown}" : null;
     }
 

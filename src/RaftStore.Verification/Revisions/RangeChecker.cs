@@ -12,15 +12,25 @@ internal sealed class RangeChecker
     private readonly ObservedRevisions _revisions;
     private readonly Operation[] _ranges;
 
-    public RangeChecker(IReadOnlyList<Operation> history, Dictionary<string, KeyObservations> facts, ObservedRevisions revisions)
+    public RangeChecker(
+        IReadOnlyList<Operation> history,
+        Dictionary<string, KeyObservations> facts,
+        ObservedRevisions revisions
+    )
     {
         _facts = facts;
         _revisions = revisions;
         _keys = [.. facts.Keys.Order(StringComparer.Ordinal)];
-        _ranges = [.. history.Where(operation => operation.IsRange && operation.Outcome != OperationOutcome.NotApplied)];
+        _ranges =
+        [
+            .. history.Where(operation => operation.IsRange && operation.Outcome != OperationOutcome.NotApplied),
+        ];
     }
 
-    /// <summary>Adds each range deletion to the events of the keys that it covers. Call this method before recording any observed value.</summary>
+    /// <summary>
+    /// Adds each range deletion to the events of the keys that it covers. Call this method before recording any
+    /// observed value.
+    /// </summary>
     public void AddDeletions()
     {
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.DeleteRange))
@@ -45,7 +55,10 @@ internal sealed class RangeChecker
             {
                 if (!range.Covers(item.Key))
                 {
-                    yield return (item.Key, new HistoryContradiction($"a range showed '{Short(item.Key)}', which lies outside it", range));
+                    yield return (
+                        item.Key,
+                        new HistoryContradiction($"a range showed '{Short(item.Key)}', which lies outside it", range)
+                    );
                 }
                 else if (_facts.TryGetValue(item.Key, out KeyObservations? facts))
                 {
@@ -53,19 +66,30 @@ internal sealed class RangeChecker
                 }
                 else
                 {
-                    yield return (item.Key,
-                        new HistoryContradiction($"a range showed '{Short(item.Key)}' = '{Short(item.Value)}', which no write explains", range));
+                    yield return (
+                        item.Key,
+                        new HistoryContradiction(
+                            $"a range showed '{Short(item.Key)}' = '{Short(item.Value)}', which no write explains",
+                            range
+                        )
+                    );
                 }
             }
         }
     }
 
-    /// <summary>Checks each range directly against every key that has a known state at the range's revision. If a key's state is unknown, the range read is
-    /// treated as a read of that key, and is left to the key's linearization search.</summary>
+    /// <summary>
+    /// Checks each range directly against every key that has a known state at the range's revision. If a key's state is
+    /// unknown, the range read is treated as a read of that key, and is left to the key's linearization search.
+    /// </summary>
     public void Check()
     {
         HashSet<string> settled = [.. _facts.Values.Where(facts => facts.IsSettled).Select(facts => facts.Key)];
-        foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok))
+        foreach (
+            Operation range in _ranges.Where(range =>
+                range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok
+            )
+        )
         {
             Dictionary<string, RangeReadItem> shown = Shown(range);
             long revision = range.AtRevision >= 0 ? range.AtRevision : range.Revision;
@@ -84,7 +108,11 @@ internal sealed class RangeChecker
             }
         }
 
-        foreach (KeyObservations facts in _facts.Values.Where(facts => settled.Contains(facts.Key) && facts.Contradiction is null))
+        foreach (
+            KeyObservations facts in _facts.Values.Where(facts =>
+                settled.Contains(facts.Key) && facts.Contradiction is null
+            )
+        )
         {
             foreach (KeyEvent past in facts.Events.Where(entry => entry.IsPast))
             {
@@ -93,11 +121,17 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>Converts each range read that covers the key into a read of that key. Use this method only for keys that were checked without a
-    /// search.</summary>
+    /// <summary>
+    /// Converts each range read that covers the key into a read of that key. Use this method only for keys that were
+    /// checked without a search.
+    /// </summary>
     public IEnumerable<KeyEvent> ReadsOf(string key)
     {
-        foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok && range.Covers(key)))
+        foreach (
+            Operation range in _ranges.Where(range =>
+                range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok && range.Covers(key)
+            )
+        )
         {
             yield return KeyEvents.OfRange(range, Seen(range, key), _revisions.Before(range.InvokedAt))!;
         }
@@ -113,7 +147,8 @@ internal sealed class RangeChecker
 
         string key = Short(facts.Key);
         string reader = $"{(read.IsRange ? "a range" : "a read of the past")} at revision {revision}";
-        string truth = newest is not { } write ? "which was written later"
+        string truth = newest is not { } write
+            ? "which was written later"
             : $"although revision {write.Revision} had {(write.Value is { } other ? $"written '{Short(other)}'" : "deleted it")}";
         facts.Disagreement ??= value is null
             ? $"{reader} misses '{key}', which held '{Short(newest!.Value.Value!)}' of revision {newest.Value.Revision}"
@@ -134,7 +169,11 @@ internal sealed class RangeChecker
     private IEnumerable<string> KeysOf(Operation range)
     {
         int from = Array.BinarySearch(_keys, range.Key, StringComparer.Ordinal);
-        for (int i = from < 0 ? ~from : from; i < _keys.Length && (range.End is null || string.CompareOrdinal(_keys[i], range.End) < 0); i++)
+        for (
+            int i = from < 0 ? ~from : from;
+            i < _keys.Length && (range.End is null || string.CompareOrdinal(_keys[i], range.End) < 0);
+            i++
+        )
         {
             yield return _keys[i];
         }

@@ -1,7 +1,10 @@
 namespace RaftStore.Verification.Search;
 
-/// <summary>The starts and ends of all operations, ordered by time. Linearizing an operation removes its start and end from the list. Backtracking restores the
-/// removed items in reverse order (Lowe's undo list). An operation may be linearized next if it starts before any remaining operation ends.</summary>
+/// <summary>
+/// The starts and ends of all operations, ordered by time. Linearizing an operation removes its start and end from the
+/// list. Backtracking restores the removed items in reverse order (Lowe's undo list). An operation may be linearized
+/// next if it starts before any remaining operation ends.
+/// </summary>
 internal sealed class CallReturnList
 {
     private readonly int[] _next;
@@ -23,7 +26,8 @@ internal sealed class CallReturnList
         int ended = 0;
         while (ended < _count)
         {
-            // At equal times, starts come before ends: an operation that starts exactly when another ends is concurrent with it.
+            // At equal times, starts come before ends: an operation that starts exactly when another ends is concurrent
+            // with it.
             bool isBeginning = begun < _count && operations[begun].From <= operations[byEnd[ended]].To;
             int node = isBeginning ? begun++ : _count + byEnd[ended++];
             _next[last] = node;

@@ -9,18 +9,27 @@ internal enum SearchOutcome
     GaveUp,
 }
 
-/// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. The search uses Wing and Gong's
-/// algorithm with Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
-/// <remarks> Four pruning rules keep the search short. A read that matches the state is linearized at once and never reconsidered. A read does not change the
-/// key, so linearizing it as early as possible is safe. The search never overwrites a value that a remaining read must see, because no write could bring the
-/// value back. Writes with known revisions are ordered by revision, and other operations are placed between them according to the revisions in their responses.
-/// A write that may not have happened (an optional write) is tried only if the next operation contradicts the key's state (see
-/// <see cref="LinearizationProblem"/>). </remarks>
+/// <summary>
+/// Searches for an order of one key's operations that respects time and revisions and explains every response. The
+/// search uses Wing and Gong's algorithm with Lowe's undo list, and remembers the positions it has visited. An instance
+/// runs once.
+/// </summary>
+/// <remarks>
+/// Four pruning rules keep the search short. A read that matches the state is linearized at once and never
+/// reconsidered. A read does not change the key, so linearizing it as early as possible is safe. The search never
+/// overwrites a value that a remaining read must see, because no write could bring the value back. Writes with known
+/// revisions are ordered by revision, and other operations are placed between them according to the revisions in their
+/// responses. A write that may not have happened (an optional write) is tried only if the next operation contradicts
+/// the key's state (see <see cref="LinearizationProblem"/>).
+/// </remarks>
 internal sealed class LinearizationSearch
 {
-    /// <summary>The sequences of optional writes to try before an operation that does not match the state. No sequence needs more than two optional writes,
-    /// because one deletion and one put can bring the key into any state. <c>ConditionalPut</c> and <c>ConditionalDelete</c> stand for optional writes whose
-    /// condition expects the key's current revision.</summary>
+    /// <summary>
+    /// The sequences of optional writes to try before an operation that does not match the state. No sequence needs
+    /// more than two optional writes, because one deletion and one put can bring the key into any state.
+    /// <c>ConditionalPut</c> and <c>ConditionalDelete</c> stand for optional writes whose condition expects the key's
+    /// current revision.
+    /// </summary>
     private static readonly OptionalWriteChoice[][] Chains =
     [
         [],
@@ -47,8 +56,10 @@ internal sealed class LinearizationSearch
     private int _knownNext;
     private int _last = -1;
 
-    /// <summary>The remaining operation that ends first; -1 if not computed yet. This field must be recomputed each time the search chooses an
-    /// operation.</summary>
+    /// <summary>
+    /// The remaining operation that ends first; -1 if not computed yet. This field must be recomputed each time the
+    /// search chooses an operation.
+    /// </summary>
     private int _firstEnd = -1;
 
     public LinearizationSearch(LinearizationProblem problem, SearchLimits limits)
@@ -81,7 +92,10 @@ internal sealed class LinearizationSearch
 
     public long Steps { get; private set; }
 
-    /// <summary>The search's deepest dead end: the operations that were linearized, and the operations that could not be added next.</summary>
+    /// <summary>
+    /// The search's deepest dead end: the operations that were linearized, and the operations that could not be added
+    /// next.
+    /// </summary>
     public SearchDeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
 
     public SearchOutcome Run()
@@ -124,14 +138,19 @@ internal sealed class LinearizationSearch
     }
 
     /// <summary>Returns the written value that a value number identifies.</summary>
-    public string ValueOf(int number) => Array.Find(_operations, operation => operation.Writes == number).Event.Written!;
+    public string ValueOf(int number) =>
+        Array.Find(_operations, operation => operation.Writes == number).Event.Written!;
 
     /// <summary>Linearizes a read if it matches the current state.</summary>
     private bool TryPlaceRead()
     {
         for (int i = _order.First; i >= 0; i = _order.After(i))
         {
-            if (_operations[i].Effect == KeyWriteEffect.None && TryApply(i, _state, out SearchState after) && MayBeForced(_operations[i], after))
+            if (
+                _operations[i].Effect == KeyWriteEffect.None
+                && TryApply(i, _state, out SearchState after)
+                && MayBeForced(_operations[i], after)
+            )
             {
                 Place(i, 0, after, _use, isForced: true);
                 return true;
@@ -141,15 +160,24 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>True if a read can be linearized now, without also trying it at a later position. A read that leaves the search state unchanged can always be
-    /// linearized at once. Linearizing a read can raise the lowest revision that later writes may have. If a read raises the lowest allowed revision, the
-    /// search may also have to try the read after some of the remaining writes. A read cannot be postponed past a write with a known revision, and a read that
-    /// saw a value cannot be postponed past any write. The search has to postpone a read in only two cases. First, if a put has an unknown revision, the key
-    /// may be deleted and recreated (or created and deleted), so the read may match the key's state a second time. Second, a failed revision condition
-    /// (<see cref="RequiredKeyState.NotRevision"/>) may still be explained after any write with an unknown revision.</summary>
+    /// <summary>
+    /// True if a read can be linearized now, without also trying it at a later position. A read that leaves the search
+    /// state unchanged can always be linearized at once. Linearizing a read can raise the lowest revision that later
+    /// writes may have. If a read raises the lowest allowed revision, the search may also have to try the read after
+    /// some of the remaining writes. A read cannot be postponed past a write with a known revision, and a read that saw
+    /// a value cannot be postponed past any write. The search has to postpone a read in only two cases. First, if a put
+    /// has an unknown revision, the key may be deleted and recreated (or created and deleted), so the read may match
+    /// the key's state a second time. Second, a failed revision condition (<see cref="RequiredKeyState.NotRevision"/>)
+    /// may still be explained after any write with an unknown revision.
+    /// </summary>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
-        after == _state || placed.Revision < 0 || placed.Requirement is RequiredKeyState.Value
-            || (placed.Requirement is RequiredKeyState.Absent or RequiredKeyState.Present && !_problem.HasPutOfUnknownRevision);
+        after == _state
+        || placed.Revision < 0
+        || placed.Requirement is RequiredKeyState.Value
+        || (
+            placed.Requirement is RequiredKeyState.Absent or RequiredKeyState.Present
+            && !_problem.HasPutOfUnknownRevision
+        );
 
     /// <summary>Linearizes the next candidate, alone or after optional writes.</summary>
     private bool TryPlaceNext(int resumeAt, int resumeChain)
@@ -168,7 +196,10 @@ internal sealed class LinearizationSearch
                     break;
                 }
 
-                if ((fitsAlone || (chain > 0 && TryChain(Chains[chain], ref state, ref use) && Fits(i, state))) && TryApply(i, state, out SearchState after))
+                if (
+                    (fitsAlone || (chain > 0 && TryChain(Chains[chain], ref state, ref use) && Fits(i, state)))
+                    && TryApply(i, state, out SearchState after)
+                )
                 {
                     Place(i, chain, after, use, isForced: false);
                     return true;
@@ -190,9 +221,15 @@ internal sealed class LinearizationSearch
             RequiredKeyState.Present => state.Value != SearchState.Absent,
             RequiredKeyState.Value => state.Value == placed.RequiredValue,
             RequiredKeyState.NotRevision => state.Value != placed.RequiredValue,
-            // No known write created the revision that the operation requires. The operation can match only if the key holds a value whose revision is unknown.
-            RequiredKeyState.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
-                && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
+            // No known write created the revision that the operation requires. The operation can match only if the key
+            // holds a value whose revision is unknown.
+            RequiredKeyState.Revision => state.Value != SearchState.Absent
+                && _problem.RevisionOf(state.Value) < 0
+                && (
+                    state.IsBound
+                        ? placed.Event.SeenRevision == state.MinRevision
+                        : placed.Event.SeenRevision >= state.MinRevision
+                ),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
         };
     }
@@ -211,7 +248,8 @@ internal sealed class LinearizationSearch
             state = state with { MinRevision = placed.Event.SeenRevision, IsBound = true };
         }
 
-        long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
+        long nextRevision =
+            _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
         if (placed.Effect == KeyWriteEffect.None)
         {
             after = state with { CompletedAt = Math.Max(state.CompletedAt, placed.Revision) };
@@ -223,19 +261,41 @@ internal sealed class LinearizationSearch
             return true;
         }
 
-        if (!MayEnd(state, seenByItself: placed.Requirement == RequiredKeyState.Value)
-            || (placed.Revision >= 0 && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation)))
+        if (
+            !MayEnd(state, seenByItself: placed.Requirement == RequiredKeyState.Value)
+            || (
+                placed.Revision >= 0
+                && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation)
+            )
+        )
         {
             return false;
         }
 
-        return TryWrite(state, placed.Writes, placed.Revision, placed.Event.Floor.Revision, placed.Revision >= 0 ? long.MaxValue : nextRevision, out after);
+        return TryWrite(
+            state,
+            placed.Writes,
+            placed.Revision,
+            placed.Event.Floor.Revision,
+            placed.Revision >= 0 ? long.MaxValue : nextRevision,
+            out after
+        );
     }
 
-    /// <summary>True if the key's current value may be overwritten, because no remaining operation observes it.</summary>
-    private bool MayEnd(in SearchState state, bool seenByItself) => state.Value <= 0 || _observersLeft[state.Value] == (seenByItself ? 1 : 0);
+    /// <summary>
+    /// True if the key's current value may be overwritten, because no remaining operation observes it.
+    /// </summary>
+    private bool MayEnd(in SearchState state, bool seenByItself) =>
+        state.Value <= 0 || _observersLeft[state.Value] == (seenByItself ? 1 : 0);
 
-    private static bool TryWrite(in SearchState state, int value, long revision, long floor, long nextRevision, out SearchState after)
+    private static bool TryWrite(
+        in SearchState state,
+        int value,
+        long revision,
+        long floor,
+        long nextRevision,
+        out SearchState after
+    )
     {
         long least = revision >= 0 ? revision : Math.Max(Math.Max(state.MinRevision, state.CompletedAt), floor) + 1;
         after = state with { Value = value, MinRevision = least, IsBound = false };
@@ -272,8 +332,11 @@ internal sealed class LinearizationSearch
         KeyEvent? write;
         if (link is OptionalWriteChoice.ConditionalDelete or OptionalWriteChoice.ConditionalPut)
         {
-            KeyWriteEffect effect = link == OptionalWriteChoice.ConditionalPut ? KeyWriteEffect.Write : KeyWriteEffect.Delete;
-            write = _problem.Conditional.TryGetValue(state.Value, out KeyEvent[]? list) ? Array.Find(list, entry => entry.Effect == effect) : null;
+            KeyWriteEffect effect =
+                link == OptionalWriteChoice.ConditionalPut ? KeyWriteEffect.Write : KeyWriteEffect.Delete;
+            write = _problem.Conditional.TryGetValue(state.Value, out KeyEvent[]? list)
+                ? Array.Find(list, entry => entry.Effect == effect)
+                : null;
         }
         else
         {
@@ -296,7 +359,8 @@ internal sealed class LinearizationSearch
             return false;
         }
 
-        long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
+        long nextRevision =
+            _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
         int value = write.Effect == KeyWriteEffect.Write ? SearchState.Unseen : SearchState.Absent;
         return TryWrite(state, value, -1, write.Floor.Revision, nextRevision, out state);
     }
@@ -348,8 +412,12 @@ internal sealed class LinearizationSearch
 
     private void NoteDeadEnd()
     {
-        // Record dead ends only for short histories. For a long history, recording where the search got stuck would take longer than the search itself.
-        if (_operations.Length > SearchDeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
+        // Record dead ends only for short histories. For a long history, recording where the search got stuck would
+        // take longer than the search itself.
+        if (
+            _operations.Length > SearchDeadEnd.MaxOperations
+            || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0)
+        )
         {
             return;
         }
@@ -360,29 +428,57 @@ internal sealed class LinearizationSearch
             next.Add(_operations[i].Event);
         }
 
-        IReadOnlyList<KeyEvent> placed = _operations.Length <= SearchDeadEnd.MaxOrder
-            ? [.. _frames.Reverse().Select(frame => _operations[frame.Operation].Event)] : [];
+        IReadOnlyList<KeyEvent> placed =
+            _operations.Length <= SearchDeadEnd.MaxOrder
+                ? [.. _frames.Reverse().Select(frame => _operations[frame.Operation].Event)]
+                : [];
         int value = _state.Value;
-        KeyEvent[] awaited = [.. Enumerable.Range(0, _operations.Length)
-            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == RequiredKeyState.Value
-            && _operations[i].RequiredValue == value)
-            .Select(i => _operations[i].Event)
-            .Except(next)];
+        KeyEvent[] awaited =
+        [
+            .. Enumerable
+                .Range(0, _operations.Length)
+                .Where(i =>
+                    (_placedBits[i >> 6] & (1UL << (i & 63))) == 0
+                    && value > 0
+                    && _operations[i].Requirement == RequiredKeyState.Value
+                    && _operations[i].RequiredValue == value
+                )
+                .Select(i => _operations[i].Event)
+                .Except(next),
+        ];
         Furthest = new SearchDeadEnd(_frames.Count, placed, _state, next, awaited);
     }
 
     /// <summary>A linearized operation, and the state before it.</summary>
-    private readonly record struct SearchFrame(int Operation, int Chain, SearchState State, OptionalWriteCounts Use, int KnownNext, int Last, bool IsForced);
+    private readonly record struct SearchFrame(
+        int Operation,
+        int Chain,
+        SearchState State,
+        OptionalWriteCounts Use,
+        int KnownNext,
+        int Last,
+        bool IsForced
+    );
 }
 
 /// <summary>A dead end: an incomplete ordering of the operations that the search could not extend.</summary>
 /// <param name="Depth">The number of linearized operations.</param>
 /// <param name="Placed">The linearized operations, in order; empty if the history is too long to describe.</param>
 /// <param name="State">The key's state after the linearized operations.</param>
-/// <param name="Next">The operations that could come next in real-time order. At a dead end, every possible next operation contradicts the key's state.</param>
-/// <param name="Awaited">The remaining operations that saw the key's current value, and so must come before the next write.</param>
+/// <param name="Next">
+/// The operations that could come next in real-time order. At a dead end, every possible next operation contradicts the
+/// key's state.
+/// </param>
+/// <param name="Awaited">
+/// The remaining operations that saw the key's current value, and so must come before the next write.
+/// </param>
 internal sealed record SearchDeadEnd(
-    int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
+    int Depth,
+    IReadOnlyList<KeyEvent> Placed,
+    SearchState State,
+    IReadOnlyList<KeyEvent> Next,
+    IReadOnlyList<KeyEvent> Awaited
+)
 {
     /// <summary>The linearized operations are listed only if the history has at most this many operations.</summary>
     public const int MaxOrder = 64;

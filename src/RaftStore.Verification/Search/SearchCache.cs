@@ -2,18 +2,24 @@ using System.Numerics;
 
 namespace RaftStore.Verification.Search;
 
-/// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. The search never explores a position twice,
-/// because a second visit would reach the same dead ends.</summary>
-/// <remarks>The set of linearized operations is stored as a bitmap, and the cache compares whole bitmaps rather than only their hashes. Operations are
-/// linearized roughly in the order they were sent, so a position's bitmap usually begins with a long run of ones. To save memory, the cache omits a bitmap's
-/// leading words if they contain only ones.</remarks>
+/// <summary>
+/// The visited positions of a search: which operations are linearized, and the key's state after them. The search never
+/// explores a position twice, because a second visit would reach the same dead ends.
+/// </summary>
+/// <remarks>
+/// The set of linearized operations is stored as a bitmap, and the cache compares whole bitmaps rather than only their
+/// hashes. Operations are linearized roughly in the order they were sent, so a position's bitmap usually begins with a
+/// long run of ones. To save memory, the cache omits a bitmap's leading words if they contain only ones.
+/// </remarks>
 internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;
     private const int BlockWords = 1 << 16;
 
-    /// <summary>The size of the first block, which is small because most keys have few positions. The block size doubles with each new block, up to a
-    /// maximum.</summary>
+    /// <summary>
+    /// The size of the first block, which is small because most keys have few positions. The block size doubles with
+    /// each new block, up to a maximum.
+    /// </summary>
     private const int FirstBlockWords = 1 << 10;
 
     private readonly List<ulong[]> _blocks = [];
@@ -99,7 +105,9 @@ internal sealed class SearchCache(long maxBytes)
         {
             (int block, int offset) = _slots[slot];
             ReadOnlySpan<ulong> kept = _blocks[block - 1].AsSpan(offset);
-            if (kept[..HeaderWords].SequenceEqual(_header) && kept.Slice(HeaderWords, words.Length).SequenceEqual(words))
+            if (
+                kept[..HeaderWords].SequenceEqual(_header) && kept.Slice(HeaderWords, words.Length).SequenceEqual(words)
+            )
             {
                 break;
             }

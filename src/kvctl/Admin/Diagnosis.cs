@@ -8,26 +8,43 @@ namespace RaftStore.Kvctl.Admin;
 /// <summary>A problem, and what to do about it, in whole sentences.</summary>
 /// <param name="IsError">True if something fails already; false if the cluster works, but is at risk.</param>
 /// <param name="Member">The member that the finding is about; null for several, or for the whole cluster.</param>
-/// <param name="Reporters">The names of the members that report this about themselves; null if only kvctl can see it.</param>
-internal sealed record Finding(string Check, bool IsError, string Message, string Advice, string? Member, string? Reporters = null);
+/// <param name="Reporters">
+/// The names of the members that report this about themselves; null if only kvctl can see it.
+/// </param>
+internal sealed record Finding(
+    string Check,
+    bool IsError,
+    string Message,
+    string Advice,
+    string? Member,
+    string? Reporters = null
+);
 
-/// <summary>What is wrong with a cluster, for <c>kvctl status</c> and <c>kvctl doctor</c>. Each node judges itself (ADR 55), so this adds only what no single
-/// node can know.</summary>
+/// <summary>
+/// What is wrong with a cluster, for <c>kvctl status</c> and <c>kvctl doctor</c>. Each node judges itself (ADR 55), so
+/// this adds only what no single node can know.
+/// </summary>
 internal static class Diagnosis
 {
     /// <summary>The maximum lag, in entries. Even under load, a healthy follower lags by only a few batches.</summary>
     private const long MaxLag = 10_000;
 
-    private const string CheckPeerNetwork = "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
+    private const string CheckPeerNetwork =
+        "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
 
-    /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>
+    /// <summary>
+    /// NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.
+    /// </summary>
     private static readonly TimeSpan MaxClockOffset = TimeSpan.FromSeconds(1);
 
     /// <summary>What needs an operator now.</summary>
     public static IEnumerable<Finding> Faults(ClusterView view)
     {
-        // The leader may be up even if kvctl cannot reach it. Only a leader reports the health of members, so a healthy member proves that it is.
-        bool hasLeader = view.Leader is { Length: > 0 } && (view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true));
+        // The leader may be up even if kvctl cannot reach it. Only a leader reports the health of members, so a healthy
+        // member proves that it is.
+        bool hasLeader =
+            view.Leader is { Length: > 0 }
+            && (view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true));
         Finding?[] found =
         [
             .. Reported(view, status => status.Problems),
@@ -41,13 +58,21 @@ internal static class Diagnosis
     }
 
     /// <summary>What is fine on a developer's machine, but a risk in production.</summary>
-    public static IEnumerable<Finding> Advice(ClusterView view) => [.. Reported(view, status => status.Advice), .. Setup(view), .. Zones(view)];
+    public static IEnumerable<Finding> Advice(ClusterView view) =>
+        [.. Reported(view, status => status.Advice), .. Setup(view), .. Zones(view)];
 
     /// <summary>The voters do not need a read replica, so its problems only warn.</summary>
-    private static IEnumerable<Finding> Reported(ClusterView view, Func<NodeStatus, IReadOnlyList<HealthProblem>?> select)
+    private static IEnumerable<Finding> Reported(
+        ClusterView view,
+        Func<NodeStatus, IReadOnlyList<HealthProblem>?> select
+    )
     {
-        var reports = view.Rows.Where(row => row.Status is not null).SelectMany(row => select(row.Status!) ?? [], (row, problem) => (row, problem));
-        foreach (IGrouping<HealthProblem, MemberRow> rows in reports.GroupBy(report => report.problem, report => report.row))
+        var reports = view
+            .Rows.Where(row => row.Status is not null)
+            .SelectMany(row => select(row.Status!) ?? [], (row, problem) => (row, problem));
+        foreach (
+            IGrouping<HealthProblem, MemberRow> rows in reports.GroupBy(report => report.problem, report => report.row)
+        )
         {
             HealthProblem problem = rows.Key;
             bool isError = problem.Impact != HealthImpacts.Warning && rows.Any(row => row.Member?.ReadReplica != true);
@@ -67,25 +92,36 @@ internal static class Diagnosis
         int responding = voters.Count(row => row.Status is not null);
         if (voters.Length > 0 && responding <= voters.Length / 2)
         {
-            return Error($"The cluster has no quorum: {responding} of {voters.Length} voters respond. It serves only stale reads.",
-                "Start the other voters. If they are lost for good, see docs/recover.md.");
+            return Error(
+                $"The cluster has no quorum: {responding} of {voters.Length} voters respond. It serves only stale reads.",
+                "Start the other voters. If they are lost for good, see docs/recover.md."
+            );
         }
 
-        return Error("The cluster has no leader, so it serves only stale reads.", $"An election takes a few seconds, so run this again. {CheckPeerNetwork}");
+        return Error(
+            "The cluster has no leader, so it serves only stale reads.",
+            $"An election takes a few seconds, so run this again. {CheckPeerNetwork}"
+        );
     }
 
     private static IEnumerable<Finding> Disagreements(ClusterView view)
     {
         if (view.ForeignNodes.Count > 0)
         {
-            yield return Error($"{ClusterView.Describe(view.ForeignNodes)}.",
-                "Correct the endpoints, here and in your clients. --cluster-id says which cluster you mean.", check: "agreement");
+            yield return Error(
+                $"{ClusterView.Describe(view.ForeignNodes)}.",
+                "Correct the endpoints, here and in your clients. --cluster-id says which cluster you mean.",
+                check: "agreement"
+            );
         }
 
         if (view.Divergence is var (one, other))
         {
-            yield return Error($"The states of {one.Name} and {other.Name} differ at applied index {one.Status!.StateHash!.Index}.",
-                "Copy all data directories, and report this. Then see 'A node whose state differs' in docs/troubleshooting.md.", check: "agreement");
+            yield return Error(
+                $"The states of {one.Name} and {other.Name} differ at applied index {one.Status!.StateHash!.Index}.",
+                "Copy all data directories, and report this. Then see 'A node whose state differs' in docs/troubleshooting.md.",
+                check: "agreement"
+            );
         }
 
         if (view.PendingUpgrade is var (state, advice))
@@ -99,31 +135,50 @@ internal static class Diagnosis
         int voters = view.Rows.Count(row => row.Member?.Role == "voter");
         if (voters > 0 && (voters == 1 || voters % 2 == 0))
         {
-            yield return Warning($"A cluster of {TextFormat.Count(voters, "voter")} survives {TextFormat.Count((voters - 1) / 2, "failure")}.",
-                "Run 3 or 5 voters: see docs/members.md.");
+            yield return Warning(
+                $"A cluster of {TextFormat.Count(voters, "voter")} survives {TextFormat.Count((voters - 1) / 2, "failure")}.",
+                "Run 3 or 5 voters: see docs/members.md."
+            );
         }
 
-        var timeouts = view.Rows.Where(row => row.Status?.Timeouts is not null).GroupBy(row => row.Status!.Timeouts!).ToArray();
+        var timeouts = view
+            .Rows.Where(row => row.Status?.Timeouts is not null)
+            .GroupBy(row => row.Status!.Timeouts!)
+            .ToArray();
         if (timeouts.Length > 1)
         {
-            IEnumerable<string> each = timeouts.Select(same => $"{same.Key.HeartbeatIntervalMs} and {same.Key.ElectionTimeoutMinMs} ms on {Names(same)}");
-            yield return Warning($"The heartbeat intervals and election timeouts differ: {string.Join("; ", each)}.",
-                "Give all members the same --heartbeat-interval and --election-timeout-min, or they may start needless elections.", check: "agreement");
+            IEnumerable<string> each = timeouts.Select(same =>
+                $"{same.Key.HeartbeatIntervalMs} and {same.Key.ElectionTimeoutMinMs} ms on {Names(same)}"
+            );
+            yield return Warning(
+                $"The heartbeat intervals and election timeouts differ: {string.Join("; ", each)}.",
+                "Give all members the same --heartbeat-interval and --election-timeout-min, or they may start needless elections.",
+                check: "agreement"
+            );
         }
 
         foreach (MemberRow row in view.Rows.Where(row => row.ClockAhead.Duration() > MaxClockOffset))
         {
             string direction = row.ClockAhead > TimeSpan.Zero ? "ahead of" : "behind";
-            yield return Warning($"The clock of {row.Name} is {row.ClockAhead.Duration().TotalSeconds:0} s {direction} that of this machine.",
-                "Synchronize the clocks with NTP. Consensus does not need it, but certificates, logins, backups and restores do.", row.Name, "clock");
+            yield return Warning(
+                $"The clock of {row.Name} is {row.ClockAhead.Duration().TotalSeconds:0} s {direction} that of this machine.",
+                "Synchronize the clocks with NTP. Consensus does not need it, but certificates, logins, backups and restores do.",
+                row.Name,
+                "clock"
+            );
         }
 
-        IEnumerable<MemberRow> setQuota = view.Rows.Where(row => row is { Status.Memory.LimitBytes: > 0, Member: { Role: "voter", TooSmall: not true } });
+        IEnumerable<MemberRow> setQuota = view.Rows.Where(row =>
+            row is { Status.Memory.LimitBytes: > 0, Member: { Role: "voter", TooSmall: not true } }
+        );
         if (setQuota.OrderBy(Budget).ToArray() is [var least, .., var most] && Budget(least) <= Budget(most) / 2)
         {
             yield return Warning(
                 $"{least.Name} has a memory budget of {Budget(least) >> 20} MiB, but {most.Name} has {Budget(most) >> 20}. The smallest voter sets the quota.",
-                "Give all voters the same --max-memory.", least.Name, "memory");
+                "Give all voters the same --max-memory.",
+                least.Name,
+                "memory"
+            );
         }
 
         static long Budget(MemberRow row) => row.Status!.Memory!.LimitBytes;
@@ -131,11 +186,19 @@ internal static class Diagnosis
 
     private static IEnumerable<Finding> Zones(ClusterView view)
     {
-        foreach (MemberRow row in view.Rows.Where(row => row is { Member: { } listed, Status: { RulesVersion: > 0 } own }
-            && (listed.Zone, listed.LeaderPriority) != (own.Zone, own.LeaderPriority)))
+        foreach (
+            MemberRow row in view.Rows.Where(row =>
+                row is { Member: { } listed, Status: { RulesVersion: > 0 } own }
+                && (listed.Zone, listed.LeaderPriority) != (own.Zone, own.LeaderPriority)
+            )
+        )
         {
-            yield return Warning($"The cluster has not recorded the --zone and --leader-priority that {row.Name} runs with.",
-                "The node reports them once it reaches a leader. Run this again.", row.Name, "zones");
+            yield return Warning(
+                $"The cluster has not recorded the --zone and --leader-priority that {row.Name} runs with.",
+                "The node reports them once it reaches a leader. Run this again.",
+                row.Name,
+                "zones"
+            );
         }
 
         if (view.Cluster is not { ZoneSummary: { } summary } cluster)
@@ -145,7 +208,11 @@ internal static class Diagnosis
 
         if (cluster.Members.Any(member => member is { Role: "voter", Zone: null }))
         {
-            yield return Warning(summary, "Restart the voters that have no zone with --zone, one at a time.", check: "zones");
+            yield return Warning(
+                summary,
+                "Restart the voters that have no zone with --zone, one at a time.",
+                check: "zones"
+            );
         }
         else if (cluster.Zones?.Any(zone => !zone.SurvivesLoss) == true)
         {
@@ -159,68 +226,132 @@ internal static class Diagnosis
 
     private static string Names(IEnumerable<MemberRow> rows) => string.Join(", ", rows.Select(row => row.Name));
 
-    /// <summary>Finds pairs of members that cannot reach each other, although the leader can reach both. A broken link between followers does no harm until the
-    /// leader fails.</summary>
+    /// <summary>
+    /// Finds pairs of members that cannot reach each other, although the leader can reach both. A broken link between
+    /// followers does no harm until the leader fails.
+    /// </summary>
     private static IEnumerable<Finding> CutLinks(ClusterView view)
     {
         MemberRow[] healthy = [.. view.Rows.Where(row => row.Member is { Healthy: true, ReadReplica: not true })];
-        return healthy.SelectMany((one, i) => healthy.Skip(i + 1).Where(other => Lacks(one, other) || Lacks(other, one)).Select(other => Warning(
-            $"The link between {one.Name} and {other.Name} is cut, so neither of them could lead the other.", CheckPeerNetwork)));
+        return healthy.SelectMany(
+            (one, i) =>
+                healthy
+                    .Skip(i + 1)
+                    .Where(other => Lacks(one, other) || Lacks(other, one))
+                    .Select(other =>
+                        Warning(
+                            $"The link between {one.Name} and {other.Name} is cut, so neither of them could lead the other.",
+                            CheckPeerNetwork
+                        )
+                    )
+        );
 
-        static bool Lacks(MemberRow one, MemberRow other) => one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
+        static bool Lacks(MemberRow one, MemberRow other) =>
+            one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
     }
 
-    private static IEnumerable<Finding> Duplicates(ClusterView view) => view.Rows
-        .SelectMany(row => row.Status?.DuplicatePeers ?? [], (row, peer) => (row.Name, Peer: peer)).GroupBy(one => one.Peer, one => one.Name)
-        .Select(by => Error(
-            $"Two processes ran as {by.Key.Name}: at {by.Key.Address}, and at {by.Key.RefusedAddress} (refused by {string.Join(", ", by)}).",
-            "Delete the data directory that is a copy. See 'A copy of a node runs' in docs/troubleshooting.md.", by.Key.Name));
+    private static IEnumerable<Finding> Duplicates(ClusterView view) =>
+        view
+            .Rows.SelectMany(row => row.Status?.DuplicatePeers ?? [], (row, peer) => (row.Name, Peer: peer))
+            .GroupBy(one => one.Peer, one => one.Name)
+            .Select(by =>
+                Error(
+                    $"Two processes ran as {by.Key.Name}: at {by.Key.Address}, and at {by.Key.RefusedAddress} (refused by {string.Join(", ", by)}).",
+                    "Delete the data directory that is a copy. See 'A copy of a node runs' in docs/troubleshooting.md.",
+                    by.Key.Name
+                )
+            );
 
-    /// <summary>A member that is down cannot be matched with its endpoint if nobody knows its client address. It is then reported only as a member.</summary>
+    /// <summary>
+    /// A member that is down cannot be matched with its endpoint if nobody knows its client address. It is then
+    /// reported only as a member.
+    /// </summary>
     private static bool CanSilentEndpointsBeMembers(ClusterView view) =>
-        view.Rows.Count(row => row is { Status: null, Member: null }) <= view.Rows.Count(row => row is { Status: null, Member: not null, Address: null });
+        view.Rows.Count(row => row is { Status: null, Member: null })
+        <= view.Rows.Count(row => row is { Status: null, Member: not null, Address: null });
 
     private static Finding? Member(MemberRow row, ClusterView view, bool hasLeader)
     {
         string name = row.Name ?? row.Address ?? "?";
-        string reason = row.Failure?.Message ?? (row.Address is null ? "its client address is unknown" : $"a different node is at {row.Address}");
+        string reason = row.Failure?.Message
+            ?? (row.Address is null ? "its client address is unknown" : $"a different node is at {row.Address}");
         string silent = $"{name} does not respond: {reason.TrimEnd('.')}.";
         return row switch
         {
-            _ when RequestErrors.IsCertificateExpired(row.Failure) => Error(silent, RequestErrors.RenewCertificate, row.Name),
+            _ when RequestErrors.IsCertificateExpired(row.Failure) => Error(
+                silent,
+                RequestErrors.RenewCertificate,
+                row.Name
+            ),
             { Status: null, Member: null } when CanSilentEndpointsBeMembers(view) => null,
             { Status: null, Member: null } => Warning(silent, "Start that node, or remove it from the endpoints."),
             { Status: null, Member.Healthy: true } => Warning(
-                $"{silent} The leader does reach it.", "Check its --advertise and its certificate for clients, and the network from here.", name),
+                $"{silent} The leader does reach it.",
+                "Check its --advertise and its certificate for clients, and the network from here.",
+                name
+            ),
             { Status: null, Member: { ReadReplica: true } replica } => Warning(
-                $"The read replica {silent}", $"The voters do not need it. Start it, or run kvctl member remove {replica.Id}.", name),
+                $"The read replica {silent}",
+                $"The voters do not need it. Start it, or run kvctl member remove {replica.Id}.",
+                name
+            ),
             { Status: null, Member: { Role: "learner" } learner } => Error(
-                silent, $"Start it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.", name),
-            { Status: null, Member: { } refused } when view.Rows.Any(other => other.Status?.OlderCopyPeers?.Contains(name) == true) => Error(
+                silent,
+                $"Start it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.",
+                name
+            ),
+            { Status: null, Member: { } refused }
+                when view.Rows.Any(other => other.Status?.OlderCopyPeers?.Contains(name) == true) => Error(
                 $"{name} is down, because its data directory was refused as an older copy.",
-                $"Run kvctl member replace {name} --peer {refused.Peer}, and start it with an empty directory.", name),
-            { Status: null, Address: { } address } when view.Rows.FirstOrDefault(other => other.Status is not null && other.Address == address) is { } moved =>
-                Error($"{name} does not respond, and {moved.Name} has moved to its address.", $"Start {name} at another address.", name),
+                $"Run kvctl member replace {name} --peer {refused.Peer}, and start it with an empty directory.",
+                name
+            ),
+            { Status: null, Address: { } address }
+                when view.Rows.FirstOrDefault(other => other.Status is not null && other.Address == address)
+                    is { } moved => Error(
+                $"{name} does not respond, and {moved.Name} has moved to its address.",
+                $"Start {name} at another address.",
+                name
+            ),
             { Status: null, Member: { } voter } => Error(
                 silent,
-                $"Start it, and read its log. If its data is lost, or is refused as an older copy, run kvctl member replace {name} --peer {voter.Peer}.", name),
+                $"Start it, and read its log. If its data is lost, or is refused as an older copy, run kvctl member replace {name} --peer {voter.Peer}.",
+                name
+            ),
             { Member: { TooSmall: true } small } => Error(
                 $"{name} has too little memory for the store. "
-                + (small.Role == "voter" ? "The quota ignores this voter, so it may run out of memory." : "It is not promoted."),
-                "Restart it with as much --max-memory as the voters have.", name, "memory"),
+                    + (
+                        small.Role == "voter"
+                            ? "The quota ignores this voter, so it may run out of memory."
+                            : "It is not promoted."
+                    ),
+                "Restart it with as much --max-memory as the voters have.",
+                name,
+                "memory"
+            ),
 
             // The member's own health checks say more than the leader can.
             { Status.Problems: [{ Impact: not HealthImpacts.Warning }, ..] } => null,
             { Member: { ReadReplica: true, Healthy: false } } when hasLeader => Warning(
-                $"The read replica {name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
+                $"The read replica {name} is running, but has no contact with the leader.",
+                CheckPeerNetwork,
+                name
+            ),
             { Member.Healthy: false } when hasLeader => Error(
-                $"{name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
+                $"{name} is running, but has no contact with the leader.",
+                CheckPeerNetwork,
+                name
+            ),
             { Member.Stalled: true } => Error(
                 $"{name} responds to the leader's heartbeats, but stores none of its entries.",
                 "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST).",
-                name),
+                name
+            ),
             _ when hasLeader && row.LagBehind(view.CommitIndex) is > MaxLag and long lag => Warning(
-                $"{name} is {lag} entries behind.", "Watch kvctl top. If the lag does not shrink, check the member's disk and network.", name),
+                $"{name} is {lag} entries behind.",
+                "Watch kvctl top. If the lag does not shrink, check the member's disk and network.",
+                name
+            ),
             _ => null,
         };
     }

@@ -17,16 +17,19 @@ internal static class LearnerNotes
         }
     }
 
-    private static string? ReasonOf(ClusterMember learner, ClusterStatus cluster) => learner.WaitsFor switch
-    {
-        "memory" => "gets no vote, because it has too little memory for the store: raise its --max-memory",
-        "catch-up" => "gets no vote before it responds and has caught up",
-        "promote" => $"gets no vote until you run kvctl member promote {learner.Name}",
-        "vacancy" when cluster.Members.Any(member => member.Role == "voter" && member.Name == learner.Name) =>
-            "has the name of a voter, so it can replace only that voter. To use it for any other, empty its directory and give it another --name",
-        "vacancy" => "waits as a spare until a voter has been gone for --dead-member-timeout. For more voters, run kvctl settings set voters=NUMBER",
-        "zone" => "gets no vote, because the cluster would then not survive the loss of its zone. Start a node in another zone, or run "
-            + $"kvctl member promote {learner.Name}",
-        _ => null,
-    };
+    private static string? ReasonOf(ClusterMember learner, ClusterStatus cluster) =>
+        learner.WaitsFor switch
+        {
+            "memory" => "gets no vote, because it has too little memory for the store: raise its --max-memory",
+            "catch-up" => "gets no vote before it responds and has caught up",
+            "promote" => $"gets no vote until you run kvctl member promote {learner.Name}",
+            "vacancy" when cluster.Members.Any(member => member.Role == "voter" && member.Name == learner.Name) =>
+                "has the name of a voter, so it can replace only that voter. To use it for any other, empty its directory and give it another --name",
+            "vacancy" =>
+                "waits as a spare until a voter has been gone for --dead-member-timeout. For more voters, run kvctl settings set voters=NUMBER",
+            "zone" =>
+                "gets no vote, because the cluster would then not survive the loss of its zone. Start a node in another zone, or run "
+                    + $"kvctl member promote {learner.Name}",
+            _ => null,
+        };
 }

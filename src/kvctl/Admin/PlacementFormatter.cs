@@ -4,8 +4,10 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary>Zones and leader priorities in the output of <c>status</c> and <c>member list</c>. The zone and priority columns each appear only if some member
-/// has that setting.</summary>
+/// <summary>
+/// Zones and leader priorities in the output of <c>status</c> and <c>member list</c>. The zone and priority columns
+/// each appear only if some member has that setting.
+/// </summary>
 internal static class PlacementFormatter
 {
     public static string[] Headings(ClusterStatus? cluster) => Columns(cluster, "zone", "priority");
@@ -13,7 +15,9 @@ internal static class PlacementFormatter
     public static string[] Cells(ClusterStatus? cluster, ClusterMember? member) =>
         Columns(cluster, member?.Zone ?? "", member is null ? "" : (member.LeaderPriority ?? 0).ToString());
 
-    /// <summary>Prints which zone outages the cluster can survive. Prints nothing if the voters have no zones.</summary>
+    /// <summary>
+    /// Prints which zone outages the cluster can survive. Prints nothing if the voters have no zones.
+    /// </summary>
     public static void PrintSummary(Session session, ClusterStatus? cluster)
     {
         if (cluster?.ZoneSummary is { } summary)

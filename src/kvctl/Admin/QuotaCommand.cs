@@ -9,38 +9,67 @@ namespace RaftStore.Kvctl.Admin;
 internal static class QuotaCommand
 {
     public static Command Create() =>
-        new("quota", "Limits how much a prefix may store. docs/quotas.md says what counts.") { CreateSet(), CreateList(), CreateDelete() };
+        new("quota", "Limits how much a prefix may store. docs/quotas.md says what counts.")
+        {
+            CreateSet(),
+            CreateList(),
+            CreateDelete(),
+        };
 
-    /// <summary>The higher of the byte usage and the key usage, in percent of the limit, rounded down. A quota with a limit of 0 is always reported as 100 %
-    /// used.</summary>
+    /// <summary>
+    /// The higher of the byte usage and the key usage, in percent of the limit, rounded down. A quota with a limit of 0
+    /// is always reported as 100 % used.
+    /// </summary>
     private static long PercentOf(PrefixQuotaInfo quota)
     {
         return Math.Max(Percent(quota.UsedBytes, quota.MaxBytes), Percent(quota.UsedKeys, quota.MaxKeys));
 
-        static long Percent(long used, long? limit) => limit switch { null => 0, <= 0 => 100, _ => (long)Math.Min(100.0 * used / limit.Value, int.MaxValue) };
+        static long Percent(long used, long? limit) =>
+            limit switch
+            {
+                null => 0,
+                <= 0 => 100,
+                _ => (long)Math.Min(100.0 * used / limit.Value, int.MaxValue),
+            };
     }
 
     /// <summary>Formats the prefix as an argument for <c>quota set</c>.</summary>
-    private static string NameOf(PrefixQuotaInfo quota) => quota.Prefix is null ? $"--base64 {quota.Prefix64}" : quota.Prefix.Length == 0 ? "''" : quota.Prefix;
+    private static string NameOf(PrefixQuotaInfo quota) =>
+        quota.Prefix is null ? $"--base64 {quota.Prefix64}"
+        : quota.Prefix.Length == 0 ? "''"
+        : quota.Prefix;
 
     private static Command CreateSet()
     {
         PrefixArgument prefix = new();
-        OptionalArgument size = new("SIZE", "The limit on the prefix's current keys and values, such as 10MiB or 1048576.");
+        OptionalArgument size = new(
+            "SIZE",
+            "The limit on the prefix's current keys and values, such as 10MiB or 1048576."
+        );
         Option<long?> keys = new("--keys") { Description = "The limit on the number of keys.", HelpName = "N" };
         Command set = new("set", "Sets the quota of a prefix, and replaces both of its limits. It deletes no key.")
         {
-            prefix.Text, size, keys, prefix.IsBase64,
+            prefix.Text,
+            size,
+            keys,
+            prefix.IsBase64,
         };
         set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             (long? maxBytes, long? maxKeys) = (ParseSize(size.GetValue(session)), session.Parsed.GetValue(keys));
             if (maxKeys < 0 || (maxBytes ?? maxKeys) is null)
             {
-                throw new UsageException(maxKeys < 0 ? "--keys must not be negative" : "give a SIZE such as 10MiB, --keys, or both");
+                throw new UsageException(
+                    maxKeys < 0 ? "--keys must not be negative" : "give a SIZE such as 10MiB, --keys, or both"
+                );
             }
 
-            PrefixQuotaInfo quota = await session.Client.Maintenance.SetQuotaAsync(prefix.Read(session), maxBytes, maxKeys, cancellationToken);
+            PrefixQuotaInfo quota = await session.Client.Maintenance.SetQuotaAsync(
+                prefix.Read(session),
+                maxBytes,
+                maxKeys,
+                cancellationToken
+            );
             Print(session, Json.Line(quota, ApiJson.Default.PrefixQuotaInfo), [quota]);
             if (quota.UsedBytes > quota.MaxBytes || quota.UsedKeys > quota.MaxKeys)
             {
@@ -67,23 +96,37 @@ internal static class QuotaCommand
     private static Command CreateDelete()
     {
         PrefixArgument prefix = new();
-        Command delete = new("delete", "Deletes the quota of a prefix. Its keys stay, but its recent history then counts towards historyPercent, and "
-            + "may be compacted at once.")
+        Command delete = new(
+            "delete",
+            "Deletes the quota of a prefix. Its keys stay, but its recent history then counts towards historyPercent, and "
+                + "may be compacted at once."
+        )
         {
-            prefix.Text, prefix.IsBase64,
+            prefix.Text,
+            prefix.IsBase64,
         };
         delete.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            PrefixQuotaInfo quota = await session.Client.Maintenance.DeleteQuotaAsync(prefix.Read(session), cancellationToken);
-            session.Print(quota, ApiJson.Default.PrefixQuotaInfo, $"deleted the quota of {TerminalEscaper.Line(NameOf(quota))}\n");
+            PrefixQuotaInfo quota = await session.Client.Maintenance.DeleteQuotaAsync(
+                prefix.Read(session),
+                cancellationToken
+            );
+            session.Print(
+                quota,
+                ApiJson.Default.PrefixQuotaInfo,
+                $"deleted the quota of {TerminalEscaper.Line(NameOf(quota))}\n"
+            );
             return ExitCode.Ok;
         });
         return delete;
     }
 
-    private static long? ParseSize(string? text) => text is null ? null
+    private static long? ParseSize(string? text) =>
+        text is null ? null
         : Digits.TryParse(SettingsCommand.ToBytes(text), out long bytes) ? bytes
-        : throw new UsageException($"'{text}' is not a size; write a whole number of KiB, MiB, GiB, TiB or plain bytes, such as 10MiB");
+        : throw new UsageException(
+            $"'{text}' is not a size; write a whole number of KiB, MiB, GiB, TiB or plain bytes, such as 10MiB"
+        );
 
     private static void Print(Session session, string json, IEnumerable<PrefixQuotaInfo> quotas)
     {
@@ -93,18 +136,29 @@ internal static class QuotaCommand
             return;
         }
 
-        TablePrinter.Print(session.Io, ["prefix", "size", "size limit", "keys", "key limit", "full"], quotas.Select(quota => new[]
-        {
-            NameOf(quota), Size(quota.UsedBytes), Size(quota.MaxBytes), $"{quota.UsedKeys}", $"{quota.MaxKeys?.ToString() ?? "-"}",
-            $"{PercentOf(quota)} %",
-        }));
+        TablePrinter.Print(
+            session.Io,
+            ["prefix", "size", "size limit", "keys", "key limit", "full"],
+            quotas.Select(quota =>
+                new[]
+                {
+                    NameOf(quota),
+                    Size(quota.UsedBytes),
+                    Size(quota.MaxBytes),
+                    $"{quota.UsedKeys}",
+                    $"{quota.MaxKeys?.ToString() ?? "-"}",
+                    $"{PercentOf(quota)} %",
+                }
+            )
+        );
 
         static string Size(long? bytes) => bytes is { } known ? TopCommand.Size(known).Trim() : "-";
     }
 
     private sealed class PrefixArgument
     {
-        public TextArgument Text { get; } = new("PREFIX", "The start of the keys, such as tenants/a/. The empty prefix covers all keys.");
+        public TextArgument Text { get; } =
+            new("PREFIX", "The start of the keys, such as tenants/a/. The empty prefix covers all keys.");
 
         public FlagOption IsBase64 { get; } = new("--base64", "PREFIX is in base64url, for a prefix that is not text.");
 
@@ -112,7 +166,8 @@ internal static class QuotaCommand
         {
             string text = Text.GetValue(session);
             return !IsBase64.GetValue(session) ? session.PrefixBytes(text)
-                : Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text) : throw new UsageException($"'{text}' is not base64url");
+                : Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text)
+                : throw new UsageException($"'{text}' is not base64url");
         }
     }
 }

@@ -8,12 +8,21 @@ namespace RaftStore.Kvctl.Admin;
 /// <summary><c>kvctl settings</c>: shows the cluster's settings; <c>settings set</c> changes some of them.</summary>
 internal static class SettingsCommand
 {
-    private static readonly (string Suffix, int Shift)[] SizeUnits = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40)];
+    private static readonly (string Suffix, int Shift)[] SizeUnits =
+    [
+        ("KiB", 10),
+        ("MiB", 20),
+        ("GiB", 30),
+        ("TiB", 40),
+    ];
 
     public static Command Create()
     {
-        var command = new Command("settings", "Shows or changes the cluster's settings. They are the same on every node. docs/reference/settings.md says what "
-            + "each means.");
+        var command = new Command(
+            "settings",
+            "Shows or changes the cluster's settings. They are the same on every node. docs/reference/settings.md says what "
+                + "each means."
+        );
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             Print(session, await session.Client.Maintenance.SettingsAsync(session.Consistency, cancellationToken));
@@ -22,19 +31,26 @@ internal static class SettingsCommand
 
         var changes = new Argument<string[]>("NAME=VALUE")
         {
-            Description = "A setting of docs/reference/settings.md and its new value: bytes as 1073741824 or 1GiB, times as 500ms, 10s, 5m or 1h.",
+            Description =
+                "A setting of docs/reference/settings.md and its new value: bytes as 1073741824 or 1GiB, times as 500ms, 10s, 5m or 1h.",
             Arity = ArgumentArity.OneOrMore,
         };
         var yes = new YesOption();
-        var set = new Command("set", "Changes one or more settings atomically, then shows them all. On a terminal, it asks before it shortens the history.")
+        var set = new Command(
+            "set",
+            "Changes one or more settings atomically, then shows them all. On a terminal, it asks before it shortens the history."
+        )
         {
-            changes, yes,
+            changes,
+            yes,
         };
         set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             Dictionary<string, string> wanted = Parse(session.Parsed.GetValue(changes) ?? []);
-            if (await ShortensHistoryAsync(session, wanted, cancellationToken)
-                && !await yes.ConfirmHistoryLossAsync(session, "any history beyond the new limit", cancellationToken))
+            if (
+                await ShortensHistoryAsync(session, wanted, cancellationToken)
+                && !await yes.ConfirmHistoryLossAsync(session, "any history beyond the new limit", cancellationToken)
+            )
             {
                 return ExitCode.NotFound;
             }
@@ -46,20 +62,31 @@ internal static class SettingsCommand
         return command;
     }
 
-    private static async Task<bool> ShortensHistoryAsync(Session session, Dictionary<string, string> changes, CancellationToken cancellationToken)
+    private static async Task<bool> ShortensHistoryAsync(
+        Session session,
+        Dictionary<string, string> changes,
+        CancellationToken cancellationToken
+    )
     {
         // A quota of 0 is the largest that the memory allows.
-        Dictionary<string, string> limits = changes.Where(change => change.Key.StartsWith("history") || change is { Key: "quotaBytes", Value: not "0" })
+        Dictionary<string, string> limits = changes
+            .Where(change => change.Key.StartsWith("history") || change is { Key: "quotaBytes", Value: not "0" })
             .ToDictionary();
         if (limits.Count == 0)
         {
             return false;
         }
 
-        ClusterSettings current = await session.Client.Maintenance.SettingsAsync(session.Consistency, cancellationToken);
-        return current.All.Any(setting => limits.TryGetValue(setting.Key, out string? value) && LimitOf(value) < LimitOf(setting.Value));
+        ClusterSettings current = await session.Client.Maintenance.SettingsAsync(
+            session.Consistency,
+            cancellationToken
+        );
+        return current.All.Any(setting =>
+            limits.TryGetValue(setting.Key, out string? value) && LimitOf(value) < LimitOf(setting.Value)
+        );
 
-        static long LimitOf(string value) => Digits.TryParse(value, out long limit) || ApiDuration.TryParse(value, out limit) ? limit : long.MaxValue;
+        static long LimitOf(string value) =>
+            Digits.TryParse(value, out long limit) || ApiDuration.TryParse(value, out limit) ? limit : long.MaxValue;
     }
 
     /// <summary>Splits <c>NAME=VALUE</c>. Only the server knows which names and values are valid.</summary>
@@ -84,22 +111,30 @@ internal static class SettingsCommand
         return changes;
     }
 
-    /// <summary>Converts a size such as 10MiB to a number of bytes. Text that is not a size is returned unchanged.</summary>
+    /// <summary>
+    /// Converts a size such as 10MiB to a number of bytes. Text that is not a size is returned unchanged.
+    /// </summary>
     /// <exception cref="UsageException">The unit is ambiguous, such as MB.</exception>
     public static string ToBytes(string value)
     {
         string unit = value[value.TakeWhile(char.IsAsciiDigit).Count()..];
-        if (unit.Length < value.Length && unit is "K" or "M" or "G" or "T" or "KB" or "MB" or "GB" or "TB" or "kB" or "kb" or "mb" or "gb" or "tb")
+        if (
+            unit.Length < value.Length
+            && unit is "K" or "M" or "G" or "T" or "KB" or "MB" or "GB" or "TB" or "kB" or "kb" or "mb" or "gb" or "tb"
+        )
         {
             throw new UsageException(
-                $"'{value}': write {value[..^unit.Length]}{char.ToUpperInvariant(unit[0])}iB; sizes are in KiB, MiB, GiB, TiB or plain bytes");
+                $"'{value}': write {value[..^unit.Length]}{char.ToUpperInvariant(unit[0])}iB; sizes are in KiB, MiB, GiB, TiB or plain bytes"
+            );
         }
 
         foreach ((string suffix, int shift) in SizeUnits)
         {
-            if (value.EndsWith(suffix)
+            if (
+                value.EndsWith(suffix)
                 && Digits.TryParse(value.AsSpan(0, value.Length - suffix.Length), out long number)
-                && number <= long.MaxValue >> shift)
+                && number <= long.MaxValue >> shift
+            )
             {
                 return (number << shift).ToString();
             }
@@ -116,7 +151,11 @@ internal static class SettingsCommand
         }
         else
         {
-            TablePrinter.Print(session.Io, ["setting", "value"], settings.All.Select(setting => new[] { setting.Key, setting.Value }));
+            TablePrinter.Print(
+                session.Io,
+                ["setting", "value"],
+                settings.All.Select(setting => new[] { setting.Key, setting.Value })
+            );
         }
     }
 

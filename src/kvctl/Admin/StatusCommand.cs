@@ -4,21 +4,41 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>kvctl status</c>: prints a table of all members. Each row combines the member's own status with the leader's view of that member.</summary>
+/// <summary>
+/// <c>kvctl status</c>: prints a table of all members. Each row combines the member's own status with the leader's view
+/// of that member.
+/// </summary>
 internal static class StatusCommand
 {
     /// <summary>The columns that only <c>--wide</c> shows.</summary>
-    private static readonly string[] WideColumns = ["term", "leader", "commit", "applied", "revision", "keys", "state hash"];
+    private static readonly string[] WideColumns =
+    [
+        "term",
+        "leader",
+        "commit",
+        "applied",
+        "revision",
+        "keys",
+        "state hash",
+    ];
 
     public static Command Create()
     {
-        var wide = new FlagOption("--wide", "Also show terms, log positions, keys, state hashes and the use of memory.");
-        var command = new Command("status", "Shows the members and their health. That includes their role, zone, lag and version, and which zone's loss the "
-            + "cluster survives. -o json has everything. Exits with 4 if there is no leader.")
+        var wide = new FlagOption(
+            "--wide",
+            "Also show terms, log positions, keys, state hashes and the use of memory."
+        );
+        var command = new Command(
+            "status",
+            "Shows the members and their health. That includes their role, zone, lag and version, and which zone's loss the "
+                + "cluster survives. -o json has everything. Exits with 4 if there is no leader."
+        )
         {
             wide,
         };
-        command.SetAction(isWrite: false, (session, cancellationToken) => RunAsync(session, wide.GetValue(session), cancellationToken));
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
+            RunAsync(session, wide.GetValue(session), cancellationToken)
+        );
         return command;
     }
 
@@ -55,30 +75,45 @@ internal static class StatusCommand
     {
         string[] headings = Headings(view);
         string[] omittedIfNarrow = isWide ? [] : ["address", "priority", "version", "lag"];
-        TablePrinter.Print(session.Io, Shown(headings), view.Rows.Select(row => Shown(Cells(row, view))), omittedIfNarrow);
+        TablePrinter.Print(
+            session.Io,
+            Shown(headings),
+            view.Rows.Select(row => Shown(Cells(row, view))),
+            omittedIfNarrow
+        );
 
-        string[] Shown(string[] cells) => [.. cells.Where((_, column) => isWide || !WideColumns.Contains(headings[column]))];
+        string[] Shown(string[] cells) =>
+            [.. cells.Where((_, column) => isWide || !WideColumns.Contains(headings[column]))];
     }
 
-    /// <summary>Prints the memory use of the member that is closest to its budget. Showing one member is enough, because all members hold the same
-    /// keys.</summary>
+    /// <summary>
+    /// Prints the memory use of the member that is closest to its budget. Showing one member is enough, because all
+    /// members hold the same keys.
+    /// </summary>
     private static void PrintMemory(Session session, ClusterView view)
     {
-        if (view.Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })
-            .MaxBy(row => (double)row.Status!.Memory!.UsedBytes / row.Status.Memory.LimitBytes) is not { Status: { Memory: { } memory } status } fullest)
+        if (
+            view
+                .Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })
+                .MaxBy(row => (double)row.Status!.Memory!.UsedBytes / row.Status.Memory.LimitBytes)
+            is not { Status: { Memory: { } memory } status } fullest
+        )
         {
             return;
         }
 
         string parts = string.Join(", ", memory.Parts!.Select(part => $"{part.Key} {Size(part.Value)}"));
-        string line = $"memory of {fullest.Name}: {Size(memory.UsedBytes)} of {Size(memory.LimitBytes)} ({parts}); "
+        string line =
+            $"memory of {fullest.Name}: {Size(memory.UsedBytes)} of {Size(memory.LimitBytes)} ({parts}); "
             + $"quota: {Size(status.Quota?.UsedBytes)} of {Size(status.Quota?.LimitBytes)}";
         session.PrintWrapped(line);
 
         static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
     }
 
-    /// <summary>Says how far a change of the data key has come. A member that does not respond may still need any key.</summary>
+    /// <summary>
+    /// Says how far a change of the data key has come. A member that does not respond may still need any key.
+    /// </summary>
     private static void PrintDataKeys(Session session, ClusterView view)
     {
         if (view.Rows.All(row => row.Status?.DataKeys is null))
@@ -86,22 +121,31 @@ internal static class StatusCommand
             return;
         }
 
-        foreach (IGrouping<string, string> names in view.Rows.GroupBy(row => DescribeDataKeys(row.Status), row => row.Name ?? "a member without a name"))
+        foreach (
+            IGrouping<string, string> names in view.Rows.GroupBy(
+                row => DescribeDataKeys(row.Status),
+                row => row.Name ?? "a member without a name"
+            )
+        )
         {
             session.PrintWrapped($"data key of {string.Join(", ", names)}: {names.Key}");
         }
     }
 
-    private static string DescribeDataKeys(NodeStatus? status) => status switch
-    {
-        null or { Role: null } => "unknown, so keep the old keys",
-        { DataKeys: null } => "none, so the disk is not encrypted",
-        { DataKeys: { Old: null } keys } => $"{keys.Current}; the disk does not respond, so keep the old keys",
-        { DataKeys: { Old: [] } keys } => $"{keys.Current}; no other key is needed",
-        { DataKeys: { } keys } => $"{keys.Current}; still on disk: {string.Join(", ", keys.Old!.Select(id => id == "none" ? "plaintext" : $"key {id}"))}",
-    };
+    private static string DescribeDataKeys(NodeStatus? status) =>
+        status switch
+        {
+            null or { Role: null } => "unknown, so keep the old keys",
+            { DataKeys: null } => "none, so the disk is not encrypted",
+            { DataKeys: { Old: null } keys } => $"{keys.Current}; the disk does not respond, so keep the old keys",
+            { DataKeys: { Old: [] } keys } => $"{keys.Current}; no other key is needed",
+            { DataKeys: { } keys } =>
+                $"{keys.Current}; still on disk: {string.Join(", ", keys.Old!.Select(id => id == "none" ? "plaintext" : $"key {id}"))}",
+        };
 
-    /// <summary>Says what is wrong, and returns the exit code. A cluster that serves gets 0, even if some of its members do not.</summary>
+    /// <summary>
+    /// Says what is wrong, and returns the exit code. A cluster that serves gets 0, even if some of its members do not.
+    /// </summary>
     private static int Diagnose(Session session, ClusterView view)
     {
         foreach (Finding finding in Diagnosis.Faults(view))
@@ -115,7 +159,9 @@ internal static class StatusCommand
             return ExitCode.CheckFailed;
         }
 
-        bool isAnyInService = view.Rows.Any(row => row.Status is not (null or { Problems: [{ Impact: HealthImpacts.OutOfService }, ..] }));
+        bool isAnyInService = view.Rows.Any(row =>
+            row.Status is not (null or { Problems: [{ Impact: HealthImpacts.OutOfService }, ..] })
+        );
         if (view.Leader is not { Length: > 0 } || !view.HasReachableLeader || !isAnyInService)
         {
             return ExitCode.Unavailable;
@@ -125,10 +171,22 @@ internal static class StatusCommand
     }
 
     private static string[] Headings(ClusterView view) =>
-    [
-        "member", "address", "role", .. PlacementFormatter.Headings(view.Cluster),
-        "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "version", "health",
-    ];
+        [
+            "member",
+            "address",
+            "role",
+            .. PlacementFormatter.Headings(view.Cluster),
+            "term",
+            "leader",
+            "commit",
+            "applied",
+            "lag",
+            "revision",
+            "keys",
+            "state hash",
+            "version",
+            "health",
+        ];
 
     private static string[] Cells(MemberRow row, ClusterView view)
     {
@@ -149,31 +207,66 @@ internal static class StatusCommand
             $"{row.LagBehind(view.CommitIndex)}",
             status is null or { Keys: null, Quota: null } ? "" : $"{status.Revision}",
             $"{status?.Keys}",
-            status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at ? $"{hash[..Math.Min(8, hash.Length)]} @{at.Index}" : "",
+            status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at
+                ? $"{hash[..Math.Min(8, hash.Length)]} @{at.Index}"
+                : "",
             row.Version ?? "",
             row.Health,
         ];
     }
 
-    private static StatusOutput ToOutput(ClusterView view) => new(
-        view.ClusterId, view.Leader is { Length: > 0 } leader ? leader : null, view.Term, view.CommitIndex,
-        view.Cluster?.Zones, view.Cluster?.Zones is null ? null : view.Cluster.ZoneSummary, view.Rows.Select(row => ToOutput(row, view.CommitIndex)),
-        OtherClusters: view.ForeignNodes.Count == 0 ? null : Json.Element(json =>
-        {
-            foreach (ForeignNode node in view.ForeignNodes)
-            {
-                json.WriteString(node.Address, node.ClusterId);
-            }
-        }));
+    private static StatusOutput ToOutput(ClusterView view) =>
+        new(
+            view.ClusterId,
+            view.Leader is { Length: > 0 } leader ? leader : null,
+            view.Term,
+            view.CommitIndex,
+            view.Cluster?.Zones,
+            view.Cluster?.Zones is null ? null : view.Cluster.ZoneSummary,
+            view.Rows.Select(row => ToOutput(row, view.CommitIndex)),
+            OtherClusters: view.ForeignNodes.Count == 0
+                ? null
+                : Json.Element(json =>
+                {
+                    foreach (ForeignNode node in view.ForeignNodes)
+                    {
+                        json.WriteString(node.Address, node.ClusterId);
+                    }
+                })
+        );
 
-    private static MemberStatusOutput ToOutput(MemberRow row, long commitIndex) => new(
-        row.Status?.Id ?? row.Member?.Id, row.Name, row.Address, Reachable: row.Status is not null, row.Health, row.Status?.Role ?? row.Member?.Role,
-        row.Member?.Zone, row.Member?.LeaderPriority, row.Member?.ReadReplica == true ? true : null,
-        row.Status?.Term, row.Status?.Leader, row.Status?.CommitIndex, row.Status?.AppliedIndex ?? row.Member?.AppliedIndex,
-        row.Member?.MatchIndex, row.LagBehind(commitIndex), row.Status?.Revision, row.Status?.Keys, row.Status?.Bytes,
-        Alarm: row.Status?.Quota is { Alarm: true } quota ? (quota.ReadOnly ? "read-only" : "nearly-full") : null,
-        row.Status?.Problems,
-        Memory: row.Status?.Memory is { } memory ? memory with { Parts = memory.Parts ?? new Dictionary<string, long>() } : null,
-        row.Version, row.Status?.RulesVersion, row.MaxRulesVersion,
-        StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null, row.Status?.DataKeys);
+    private static MemberStatusOutput ToOutput(MemberRow row, long commitIndex) =>
+        new(
+            row.Status?.Id ?? row.Member?.Id,
+            row.Name,
+            row.Address,
+            Reachable: row.Status is not null,
+            row.Health,
+            row.Status?.Role ?? row.Member?.Role,
+            row.Member?.Zone,
+            row.Member?.LeaderPriority,
+            row.Member?.ReadReplica == true ? true : null,
+            row.Status?.Term,
+            row.Status?.Leader,
+            row.Status?.CommitIndex,
+            row.Status?.AppliedIndex ?? row.Member?.AppliedIndex,
+            row.Member?.MatchIndex,
+            row.LagBehind(commitIndex),
+            row.Status?.Revision,
+            row.Status?.Keys,
+            row.Status?.Bytes,
+            Alarm: row.Status?.Quota is { Alarm: true } quota ? (quota.ReadOnly ? "read-only" : "nearly-full") : null,
+            row.Status?.Problems,
+            Memory: row.Status?.Memory is { } memory
+                ? memory with
+                {
+                    Parts = memory.Parts ?? new Dictionary<string, long>(),
+                }
+                : null,
+            row.Version,
+            row.Status?.RulesVersion,
+            row.MaxRulesVersion,
+            StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null,
+            row.Status?.DataKeys
+        );
 }

@@ -11,7 +11,19 @@ internal static class TopCommand
     /// <summary>Moves the terminal's cursor to the top left, and clears what is below.</summary>
     private static ReadOnlySpan<byte> ClearScreen => "\e[H\e[J"u8;
 
-    private static readonly string[] Headings = ["member", "role", "writes/s", "lag", "sync p50", "sync p99", "heap", "keys", "data", "health"];
+    private static readonly string[] Headings =
+    [
+        "member",
+        "role",
+        "writes/s",
+        "lag",
+        "sync p50",
+        "sync p99",
+        "heap",
+        "keys",
+        "data",
+        "health",
+    ];
 
     /// <summary>The columns to omit on a narrow terminal, least useful first.</summary>
     private static readonly string[] OptionalColumns = ["sync p50", "data", "keys", "heap", "lag"];
@@ -24,12 +36,22 @@ internal static class TopCommand
     public static Command Create()
     {
         var interval = new DurationOption("--interval", "How often to poll the members, such as 500ms or 5s.", "1s");
-        var count = new NumberOption<int>("--count", "Stop after this many tables. Default: run until you press Ctrl-C.") { Min = 1 };
-        var command = new Command("top", "Shows every member's load, live. It updates these figures until you press Ctrl-C: writes per second, how far it is "
-            + "behind the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. Below the "
-            + "table, it names the clients whose requests wait in an overloaded member's fair queues.")
+        var count = new NumberOption<int>(
+            "--count",
+            "Stop after this many tables. Default: run until you press Ctrl-C."
+        )
         {
-            interval, count,
+            Min = 1,
+        };
+        var command = new Command(
+            "top",
+            "Shows every member's load, live. It updates these figures until you press Ctrl-C: writes per second, how far it is "
+                + "behind the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. Below the "
+                + "table, it names the clients whose requests wait in an overloaded member's fair queues."
+        )
+        {
+            interval,
+            count,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -53,7 +75,12 @@ internal static class TopCommand
         return command;
     }
 
-    private static async Task<int> ShowAsync(Session session, TimeSpan pause, int tables, CancellationToken cancellationToken)
+    private static async Task<int> ShowAsync(
+        Session session,
+        TimeSpan pause,
+        int tables,
+        CancellationToken cancellationToken
+    )
     {
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode)
@@ -73,11 +100,20 @@ internal static class TopCommand
             }
 
             session.Print($"{view.Headline}, {DateTime.Now:HH:mm:ss}\n");
-            TablePrinter.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), OptionalColumns);
+            TablePrinter.Print(
+                session.Io,
+                Headings,
+                view.Rows.Select(row => Cells(row, view, before, now)),
+                OptionalColumns
+            );
             foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
             {
-                IEnumerable<string> clients = row.Status!.Queued!.Select(one => $"{one.Waiting} {one.Level} of {one.Client}");
-                session.Print(TerminalEscaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}") + "\n");
+                IEnumerable<string> clients = row.Status!.Queued!.Select(one =>
+                    $"{one.Waiting} {one.Level} of {one.Client}"
+                );
+                session.Print(
+                    TerminalEscaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}") + "\n"
+                );
             }
 
             if (i == tables)
@@ -93,16 +129,28 @@ internal static class TopCommand
     private static Dictionary<string, (long Revision, long At)> RevisionsIn(ClusterView view)
     {
         long now = Stopwatch.GetTimestamp();
-        return view.Rows.Where(row => row.Status?.Keys is not null).DistinctBy(row => row.Address)
+        return view
+            .Rows.Where(row => row.Status?.Keys is not null)
+            .DistinctBy(row => row.Address)
             .ToDictionary(row => row.Address!, row => (row.Status!.Revision, now));
     }
 
-    private static string[] Cells(MemberRow row, ClusterView view, Dictionary<string, (long Revision, long At)> before, long now)
+    private static string[] Cells(
+        MemberRow row,
+        ClusterView view,
+        Dictionary<string, (long Revision, long At)> before,
+        long now
+    )
     {
         NodeStatus? status = row.RunningStatus;
-        string writes = status?.Keys is not null && before.TryGetValue(row.Address ?? "", out (long Revision, long At) last)
-            ? Math.Round(Math.Max(0, status.Revision - last.Revision) / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds).ToString()
-            : "";
+        string writes =
+            status?.Keys is not null && before.TryGetValue(row.Address ?? "", out (long Revision, long At) last)
+                ? Math.Round(
+                        Math.Max(0, status.Revision - last.Revision)
+                            / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds
+                    )
+                    .ToString()
+                : "";
         return
         [
             row.Name ?? row.Address ?? "?",
@@ -118,8 +166,7 @@ internal static class TopCommand
         ];
     }
 
-    private static string Milliseconds(long? microseconds) =>
-        microseconds is { } some ? $"{some / 1000.0:0.0} ms" : "";
+    private static string Milliseconds(long? microseconds) => microseconds is { } some ? $"{some / 1000.0:0.0} ms" : "";
 
     internal static string Size(long? bytes)
     {

@@ -11,12 +11,20 @@ internal static class AccessCommand
 {
     public static Command CreateExport()
     {
-        var command = new Command("export", "Prints all roles, users and issuers as JSON, without secrets. kvctl auth apply reads that file.");
+        var command = new Command(
+            "export",
+            "Prints all roles, users and issuers as JSON, without secrets. kvctl auth apply reads that file."
+        );
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             AccessFile file = await session.Client.Auth.ExportAsync(cancellationToken);
             using MemoryStream text = new();
-            await using (Utf8JsonWriter json = new(text, new JsonWriterOptions { Indented = true, Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
+            await using (
+                Utf8JsonWriter json = new(
+                    text,
+                    new JsonWriterOptions { Indented = true, Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+                )
+            )
             {
                 JsonSerializer.Serialize(json, file, ApiJson.Default.AccessFile);
             }
@@ -31,9 +39,20 @@ internal static class AccessCommand
     {
         var file = new TextArgument("FILE", "A file like that of kvctl auth export, or - for standard input.");
         var dryRun = new FlagOption("--dry-run", "Show what would change, and change nothing.");
-        var prune = new FlagOption("--prune", "Also delete the roles, users and issuers that the file does not list. Tokens stay.");
-        var command = new Command("apply", "Makes roles, users and issuers equal to a file. It is one change, and users keep their passwords. "
-            + "Exits with 3 if no administrator could log in afterwards.") { file, dryRun, prune };
+        var prune = new FlagOption(
+            "--prune",
+            "Also delete the roles, users and issuers that the file does not list. Tokens stay."
+        );
+        var command = new Command(
+            "apply",
+            "Makes roles, users and issuers equal to a file. It is one change, and users keep their passwords. "
+                + "Exits with 3 if no administrator could log in afterwards."
+        )
+        {
+            file,
+            dryRun,
+            prune,
+        };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             AccessFile access = await ReadAsync(session, file.GetValue(session), cancellationToken);
@@ -64,7 +83,9 @@ internal static class AccessCommand
         return $"{text}{TextFormat.Count(result.Changes.Count, "change")} {(isDryRun ? "would be made; this was a dry run" : "made")}\n";
     }
 
-    /// <summary>Parses the file strictly, because a misspelled field would silently leave a permission out, or a condition.</summary>
+    /// <summary>
+    /// Parses the file strictly, because a misspelled field would silently leave a permission out, or a condition.
+    /// </summary>
     private static async Task<AccessFile> ReadAsync(Session session, string path, CancellationToken cancellationToken)
     {
         byte[] bytes = await InputFile.ReadAsync("the file", "FILE", path, session.Io.Input, cancellationToken);
@@ -72,7 +93,10 @@ internal static class AccessCommand
         {
             using MemoryStream stream = new(bytes);
             JsonDocumentOptions strict = new() { AllowDuplicateProperties = false };
-            if (await JsonNode.ParseAsync(stream, documentOptions: strict, cancellationToken: cancellationToken) is not JsonObject file)
+            if (
+                await JsonNode.ParseAsync(stream, documentOptions: strict, cancellationToken: cancellationToken)
+                is not JsonObject file
+            )
             {
                 throw new UsageException($"{path} must be a JSON object with \"roles\", \"users\" and \"issuers\"");
             }
@@ -87,7 +111,8 @@ internal static class AccessCommand
         catch (JsonException malformed) when (malformed.Path is not null)
         {
             throw new UsageException(
-                $"{path}: at {malformed.Path.TrimStart('$', '.')}, a field is unknown, missing or of the wrong type. kvctl auth export shows the format");
+                $"{path}: at {malformed.Path.TrimStart('$', '.')}, a field is unknown, missing or of the wrong type. kvctl auth export shows the format"
+            );
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidOperationException or ArgumentException)
         {
@@ -96,7 +121,12 @@ internal static class AccessCommand
     }
 
     /// <summary>Replaces an issuer's <c>caFile</c>, a path relative to the access file, by its content.</summary>
-    private static async Task InlineCaAsync(Session session, JsonObject issuer, string accessPath, CancellationToken cancellationToken)
+    private static async Task InlineCaAsync(
+        Session session,
+        JsonObject issuer,
+        string accessPath,
+        CancellationToken cancellationToken
+    )
     {
         if (issuer["caFile"] is not JsonValue field || !field.TryGetValue(out string? name) || issuer.ContainsKey("ca"))
         {

@@ -4,14 +4,20 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>kvctl auth</c> enables or disables authentication, and shows its status. <c>kvctl login</c> logs a user in.</summary>
+/// <summary>
+/// <c>kvctl auth</c> enables or disables authentication, and shows its status. <c>kvctl login</c> logs a user in.
+/// </summary>
 internal static class AuthCommand
 {
     public static Command Create() =>
         new("auth", "Enables, disables or shows authentication. Also exports or applies all access rules as a file.")
         {
             CreateStatus(),
-            CreateSwitch("enable", "Enables authentication. First create a user with the role root: kvctl user add NAME --role root.", isOn: true),
+            CreateSwitch(
+                "enable",
+                "Enables authentication. First create a user with the role root: kvctl user add NAME --role root.",
+                isOn: true
+            ),
             CreateSwitch("disable", "Disables authentication. Every client then has full access.", isOn: false),
             AccessCommand.CreateExport(),
             AccessCommand.CreateApply(),
@@ -20,15 +26,29 @@ internal static class AuthCommand
     public static Command CreateLogin()
     {
         var name = new TextArgument("NAME", "Your user name.");
-        var command = new Command("login", "Logs in with a password. Exchanges it for a token, which later commands use for 12 hours.") { name };
+        var command = new Command(
+            "login",
+            "Logs in with a password. Exchanges it for a token, which later commands use for 12 hours."
+        )
+        {
+            name,
+        };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string user = name.GetValue(session);
-            TokenInfo token = await session.Client.Auth.LogInAsync(user, Credentials.Password(session.Io, $"Password of {user}: "), cancellationToken);
+            TokenInfo token = await session.Client.Auth.LogInAsync(
+                user,
+                Credentials.Password(session.Io, $"Password of {user}: "),
+                cancellationToken
+            );
             var file = ContextFile.Read(session.Io);
             file.SetToken(session.Endpoints, token.Token!);
             file.Save();
-            session.Print(new(token.Expires!.Value), AuthJson.Default.LoginOutput, $"logged in as {user} until {token.Expires!.Value:u}\n");
+            session.Print(
+                new(token.Expires!.Value),
+                AuthJson.Default.LoginOutput,
+                $"logged in as {user} until {token.Expires!.Value:u}\n"
+            );
             if (session.HasCertificate)
             {
                 session.Note("commands with a --cert, or with KVCTL_CERT, use that and not this login");
@@ -41,7 +61,10 @@ internal static class AuthCommand
 
     public static Command CreateLogout()
     {
-        var command = new Command("logout", "Removes the saved login token. To end all of a user's logins, change their password.");
+        var command = new Command(
+            "logout",
+            "Removes the saved login token. To end all of a user's logins, change their password."
+        );
         command.SetAction(isWrite: false, (session, _) =>
         {
             var file = ContextFile.Read(session.Io);
@@ -86,6 +109,10 @@ internal static class AuthCommand
         return command;
     }
 
-    private static void PrintStatus(Session session, bool isOn) => session.Print(new(isOn), ApiJson.Default.AuthStatus,
-        isOn ? "on: every request needs a role that permits it\n" : "off: every client has full access\n");
+    private static void PrintStatus(Session session, bool isOn) =>
+        session.Print(
+            new(isOn),
+            ApiJson.Default.AuthStatus,
+            isOn ? "on: every request needs a role that permits it\n" : "off: every client has full access\n"
+        );
 }

@@ -5,7 +5,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary>The <c>delete</c> subcommand of <c>kvctl user</c>, <c>kvctl role</c>, <c>kvctl token</c> and <c>kvctl issuer</c>.</summary>
+/// <summary>
+/// The <c>delete</c> subcommand of <c>kvctl user</c>, <c>kvctl role</c>, <c>kvctl token</c> and <c>kvctl issuer</c>.
+/// </summary>
 internal static class AuthDeleteCommand
 {
     /// <param name="what">"user", "role", "token" or "issuer".</param>

@@ -8,7 +8,10 @@ internal sealed record LoginOutput(DateTimeOffset Expires);
 /// <summary>Unlike the API, this omits a missing expiry and always writes seven decimal places.</summary>
 internal sealed record TokenOutput(string Name, IReadOnlyList<string> Roles, string? Expires, string? Token);
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(LoginOutput))]
 [JsonSerializable(typeof(TokenOutput))]
 internal sealed partial class AuthJson : JsonSerializerContext;
@@ -17,6 +20,7 @@ internal sealed partial class AuthJson : JsonSerializerContext;
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true
+)]
 [JsonSerializable(typeof(AccessFile))]
 internal sealed partial class AccessFileJson : JsonSerializerContext;

@@ -8,14 +8,20 @@ namespace RaftStore.Kvctl.Auth;
 /// <summary><c>kvctl issuer</c>: manages the platforms whose tokens are logins, and their rules.</summary>
 internal static class IssuerCommand
 {
-    public static Command Create() => new("issuer", "Manages issuers, whose JWTs are logins. Kubernetes, Vault, a CI system or your single sign-on can be one.")
-    {
-        CreateList(),
-        CreateAdd(),
-        CreateMap(),
-        CreateUnmap(),
-        AuthDeleteCommand.Create("issuer", (client, name, cancellationToken) => client.DeleteIssuerAsync(name, cancellationToken)),
-    };
+    public static Command Create() =>
+        new(
+            "issuer",
+            "Manages issuers, whose JWTs are logins. Kubernetes, Vault, a CI system or your single sign-on can be one."
+        )
+        {
+            CreateList(),
+            CreateAdd(),
+            CreateMap(),
+            CreateUnmap(),
+            AuthDeleteCommand.Create("issuer", (client, name, cancellationToken) =>
+                client.DeleteIssuerAsync(name, cancellationToken)
+            ),
+        };
 
     private static TextArgument Name() => new("NAME", "The issuer's name in this cluster.");
 
@@ -43,25 +49,78 @@ internal static class IssuerCommand
     private static Command CreateAdd()
     {
         TextArgument name = Name();
-        var url = new TextOption("--issuer", "URL", "The claim iss of its tokens. By default, the keys are discovered there.") { Required = true };
-        Option<string[]> audiences = SharedOptions.Repeatable("--audience", "AUD", "What a token's claim aud must contain.");
-        var keysUrl = new TextOption("--jwks-url", "URL", "Where the nodes fetch the keys, if not where the issuer's discovery document says.");
-        var keysFile = new TextOption("--jwks-file", "FILE", "A fixed key set, for an issuer that the nodes cannot reach.");
-        var ca = new TextOption("--ca", "FILE", "The CAs of the issuer's servers, in PEM. Default: those that the nodes' systems trust.");
-        var clientId = new TextOption("--client-id", "ID", "Lets people sign on to the dashboard, which is this public client of the issuer.");
-        Option<string[]> scopes = SharedOptions.Repeatable("--scope", "SCOPE", "A scope that the dashboard asks for, besides openid and profile.");
-        var command = new Command("add", "Adds an issuer, or replaces its settings. Its rules stay. Its tokens work once kvctl issuer map has added a rule.")
+        var url = new TextOption(
+            "--issuer",
+            "URL",
+            "The claim iss of its tokens. By default, the keys are discovered there."
+        )
         {
-            name, url, audiences, keysUrl, keysFile, ca, clientId, scopes,
+            Required = true,
+        };
+        Option<string[]> audiences = SharedOptions.Repeatable(
+            "--audience",
+            "AUD",
+            "What a token's claim aud must contain."
+        );
+        var keysUrl = new TextOption(
+            "--jwks-url",
+            "URL",
+            "Where the nodes fetch the keys, if not where the issuer's discovery document says."
+        );
+        var keysFile = new TextOption(
+            "--jwks-file",
+            "FILE",
+            "A fixed key set, for an issuer that the nodes cannot reach."
+        );
+        var ca = new TextOption(
+            "--ca",
+            "FILE",
+            "The CAs of the issuer's servers, in PEM. Default: those that the nodes' systems trust."
+        );
+        var clientId = new TextOption(
+            "--client-id",
+            "ID",
+            "Lets people sign on to the dashboard, which is this public client of the issuer."
+        );
+        Option<string[]> scopes = SharedOptions.Repeatable(
+            "--scope",
+            "SCOPE",
+            "A scope that the dashboard asks for, besides openid and profile."
+        );
+        var command = new Command(
+            "add",
+            "Adds an issuer, or replaces its settings. Its rules stay. Its tokens work once kvctl issuer map has added a rule."
+        )
+        {
+            name,
+            url,
+            audiences,
+            keysUrl,
+            keysFile,
+            ca,
+            clientId,
+            scopes,
         };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             byte[]? keys = await ReadAsync(session, keysFile, cancellationToken);
             byte[]? authorities = await ReadAsync(session, ca, cancellationToken);
             IssuerSettings wanted = new(
-                name.GetValue(session), url.GetValue(session)!, session.Parsed.GetValue(audiences), keysUrl.GetValue(session), ParseKeys(keys),
-                authorities is null ? null : Encoding.UTF8.GetString(authorities), clientId.GetValue(session), session.Parsed.GetValue(scopes));
-            return await ChangeAsync(session, wanted.Name, old => wanted with { Rules = old?.Rules }, cancellationToken);
+                name.GetValue(session),
+                url.GetValue(session)!,
+                session.Parsed.GetValue(audiences),
+                keysUrl.GetValue(session),
+                ParseKeys(keys),
+                authorities is null ? null : Encoding.UTF8.GetString(authorities),
+                clientId.GetValue(session),
+                session.Parsed.GetValue(scopes)
+            );
+            return await ChangeAsync(
+                session,
+                wanted.Name,
+                old => wanted with { Rules = old?.Rules },
+                cancellationToken
+            );
         });
         return command;
     }
@@ -69,24 +128,50 @@ internal static class IssuerCommand
     private static Command CreateMap()
     {
         TextArgument name = Name();
-        Option<string[]> claims = SharedOptions.Repeatable("--claim", "POINTER=VALUE",
-            "A claim that must match, such as /sub=ci. A * after the value matches any rest.");
+        Option<string[]> claims = SharedOptions.Repeatable(
+            "--claim",
+            "POINTER=VALUE",
+            "A claim that must match, such as /sub=ci. A * after the value matches any rest."
+        );
         claims.Required = true;
         claims.AllowMultipleArgumentsPerToken = true;
 
         // This option hides the global one, so the caller of this command needs a login, a token or a certificate.
-        var user = new TextOption("--user", "USER", "The user as which matching tokens act. The first matching rule counts.");
-        Option<string[]> roles = SharedOptions.Repeatable("--role", "ROLE", "Instead of --user: a role for the people who sign on with these claims.");
-        var command = new Command("map", "Adds a rule that maps claims to a user, or to people's roles.") { name, claims, user, roles };
+        var user = new TextOption(
+            "--user",
+            "USER",
+            "The user as which matching tokens act. The first matching rule counts."
+        );
+        Option<string[]> roles = SharedOptions.Repeatable(
+            "--role",
+            "ROLE",
+            "Instead of --user: a role for the people who sign on with these claims."
+        );
+        var command = new Command("map", "Adds a rule that maps claims to a user, or to people's roles.")
+        {
+            name,
+            claims,
+            user,
+            roles,
+        };
         command.SetAction(isWrite: true, (session, cancellationToken) =>
         {
-            ClaimRule rule = new(ParseClaims(session.Parsed.GetValue(claims)!), user.GetValue(session), session.Parsed.GetValue(roles));
+            ClaimRule rule = new(
+                ParseClaims(session.Parsed.GetValue(claims)!),
+                user.GetValue(session),
+                session.Parsed.GetValue(roles)
+            );
             if (rule is { User: null, Roles: null or [] } or { User: not null, Roles.Count: > 0 })
             {
                 throw new UsageException("give either --user, for tokens, or --role, for people who sign on");
             }
 
-            return ChangeAsync(session, name.GetValue(session), old => old is null ? null : WithRule(old, rule), cancellationToken);
+            return ChangeAsync(
+                session,
+                name.GetValue(session),
+                old => old is null ? null : WithRule(old, rule),
+                cancellationToken
+            );
         });
         return command;
     }
@@ -107,14 +192,28 @@ internal static class IssuerCommand
             }
 
             // The numbers may shift before a retry, so the rule is found by its content.
-            return await ChangeAsync(session, issuer, old => old is null ? null : WithoutRule(old, rule), cancellationToken);
+            return await ChangeAsync(
+                session,
+                issuer,
+                old => old is null ? null : WithoutRule(old, rule),
+                cancellationToken
+            );
         });
         return command;
     }
 
-    /// <summary>Reads an issuer, changes it, and writes it back. Starts again if somebody else has changed anything in between.</summary>
-    /// <param name="change">Gets the issuer, or null. Returns the new settings, or null if the issuer must exist.</param>
-    private static async Task<int> ChangeAsync(Session session, string name, Func<IssuerSettings?, IssuerSettings?> change, CancellationToken cancellationToken)
+    /// <summary>
+    /// Reads an issuer, changes it, and writes it back. Starts again if somebody else has changed anything in between.
+    /// </summary>
+    /// <param name="change">
+    /// Gets the issuer, or null. Returns the new settings, or null if the issuer must exist.
+    /// </param>
+    private static async Task<int> ChangeAsync(
+        Session session,
+        string name,
+        Func<IssuerSettings?, IssuerSettings?> change,
+        CancellationToken cancellationToken
+    )
     {
         while (true)
         {
@@ -139,19 +238,34 @@ internal static class IssuerCommand
         }
     }
 
-    private static IssuerSettings? Find(IssuerList list, string name) => list.Issuers.FirstOrDefault(issuer => issuer.Settings.Name == name)?.Settings;
+    private static IssuerSettings? Find(IssuerList list, string name) =>
+        list.Issuers.FirstOrDefault(issuer => issuer.Settings.Name == name)?.Settings;
 
     private static IssuerSettings WithRule(IssuerSettings issuer, ClaimRule rule)
     {
         IReadOnlyList<ClaimRule> rules = issuer.Rules ?? [];
-        return rules.Any(other => Describe(other) == Describe(rule)) ? issuer : issuer with { Rules = [.. rules, rule] };
+        return rules.Any(other => Describe(other) == Describe(rule))
+            ? issuer
+            : issuer with
+            {
+                Rules = [.. rules, rule],
+            };
     }
 
     private static IssuerSettings WithoutRule(IssuerSettings issuer, ClaimRule rule) =>
-        issuer with { Rules = [.. (issuer.Rules ?? []).Where(other => Describe(other) != Describe(rule))] };
+        issuer with
+        {
+            Rules = [.. (issuer.Rules ?? []).Where(other => Describe(other) != Describe(rule))],
+        };
 
-    private static async Task<byte[]?> ReadAsync(Session session, TextOption option, CancellationToken cancellationToken) =>
-        option.GetValue(session) is { } path ? await InputFile.ReadAsync("the file", option.Name, path, session.Io.Input, cancellationToken) : null;
+    private static async Task<byte[]?> ReadAsync(
+        Session session,
+        TextOption option,
+        CancellationToken cancellationToken
+    ) =>
+        option.GetValue(session) is { } path
+            ? await InputFile.ReadAsync("the file", option.Name, path, session.Io.Input, cancellationToken)
+            : null;
 
     private static JsonElement? ParseKeys(byte[]? json)
     {
@@ -172,7 +286,9 @@ internal static class IssuerCommand
         {
             if (text.Split('=', 2) is not [['/', ..] path, string value])
             {
-                throw new UsageException($"--claim '{text}' is not POINTER=VALUE, such as /sub=ci or /kubernetes.io/namespace=shop");
+                throw new UsageException(
+                    $"--claim '{text}' is not POINTER=VALUE, such as /sub=ci or /kubernetes.io/namespace=shop"
+                );
             }
 
             if (!claims.TryAdd(path, value))
@@ -186,8 +302,13 @@ internal static class IssuerCommand
 
     private static string Describe(ClaimRule rule)
     {
-        string claims = string.Join(" and ", rule.Claims.Select(claim => $"{claim.Key}={claim.Value}").Order(StringComparer.Ordinal));
-        return rule.User is null ? $"{claims} -> people with the roles {string.Join(", ", rule.Roles ?? [])}" : $"{claims} -> user {rule.User}";
+        string claims = string.Join(
+            " and ",
+            rule.Claims.Select(claim => $"{claim.Key}={claim.Value}").Order(StringComparer.Ordinal)
+        );
+        return rule.User is null
+            ? $"{claims} -> people with the roles {string.Join(", ", rule.Roles ?? [])}"
+            : $"{claims} -> user {rule.User}";
     }
 
     private static string Describe(IssuerInfo issuer)
@@ -199,9 +320,17 @@ internal static class IssuerCommand
             ("issuer", settings.Issuer),
             ("audience", settings.Audiences is null ? null : string.Join(", ", settings.Audiences)),
             ("client id", settings.ClientId),
-            ("keys", issuer.KeyIds.Count == 0 ? "none yet; kvctl status says why" : $"{issuer.KeyIds.Count}, {source}: {string.Join(", ", issuer.KeyIds)}"),
+            (
+                "keys",
+                issuer.KeyIds.Count == 0
+                    ? "none yet; kvctl status says why"
+                    : $"{issuer.KeyIds.Count}, {source}: {string.Join(", ", issuer.KeyIds)}"
+            ),
             .. (settings.Rules ?? []).Select((rule, index) => ($"rule {index + 1}", (string?)Describe(rule))),
         ];
-        return $"{settings.Name}\n" + string.Concat(lines.Where(line => line.Text is not null).Select(line => $"  {line.Label,-10}{line.Text}\n"));
+        return $"{settings.Name}\n"
+            + string.Concat(
+                lines.Where(line => line.Text is not null).Select(line => $"  {line.Label, -10}{line.Text}\n")
+            );
     }
 }

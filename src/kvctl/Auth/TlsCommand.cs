@@ -6,7 +6,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>kvctl tls init</c> and <c>tls client</c>: create a small CA, and issue certificates for nodes and users.</summary>
+/// <summary>
+/// <c>kvctl tls init</c> and <c>tls client</c>: create a small CA, and issue certificates for nodes and users.
+/// </summary>
 internal static class TlsCommand
 {
     private const int CaYears = 10;
@@ -24,46 +26,79 @@ internal static class TlsCommand
 
     public static Command Create()
     {
-        TextOption hosts = SharedOptions.Text("--hosts", "HOST,…", "localhost,127.0.0.1,::1",
-            "Names and IP addresses by which clients reach the nodes, separated by commas.");
+        TextOption hosts = SharedOptions.Text(
+            "--hosts",
+            "HOST,…",
+            "localhost,127.0.0.1,::1",
+            "Names and IP addresses by which clients reach the nodes, separated by commas."
+        );
         Command init = CreateIssuing(
-            "init", "A node's --name.",
+            "init",
+            "A node's --name.",
             "Creates a CA and certificates for nodes. The CA is ca.crt and ca.key. Each node gets NAME.crt for its clients, and NAME-peer.crt for the other "
-            + "nodes. Files that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a "
-            + "safe place: it can issue certificates that the whole cluster trusts.", (session, ca, directory, name, days) =>
+                + "nodes. Files that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a "
+                + "safe place: it can issue certificates that the whole cluster trusts.",
+            (session, ca, directory, name, days) =>
             {
-                Issue(session, ca, Path.Combine(directory, name), name, [name, .. hosts.GetValue(session)!.Split(',')], days, ServerAuth);
+                Issue(
+                    session,
+                    ca,
+                    Path.Combine(directory, name),
+                    name,
+                    [name, .. hosts.GetValue(session)!.Split(',')],
+                    days,
+                    ServerAuth
+                );
                 Issue(session, ca, Path.Combine(directory, name + "-peer"), name, [name], days, ServerAuth, ClientAuth);
-            });
+            }
+        );
         init.Add(hosts);
         return new Command("tls", "Creates a CA, and certificates for nodes and users.")
         {
             init,
             CreateIssuing(
-                "client", "The user's name.",
+                "client",
+                "The user's name.",
                 "Issues client certificates (NAME.crt). They are signed by the CA that kvctl tls init created. No node can use them.",
-                (session, ca, directory, name, days) => Issue(session, ca, Path.Combine(directory, name), name, [], days, ClientAuth)),
+                (session, ca, directory, name, days) =>
+                    Issue(session, ca, Path.Combine(directory, name), name, [], days, ClientAuth)
+            ),
         };
     }
 
-    private static Command CreateIssuing(string verb, string nameDescription, string description,
-        Action<Session, X509Certificate2, string, string, int> issue)
+    private static Command CreateIssuing(
+        string verb,
+        string nameDescription,
+        string description,
+        Action<Session, X509Certificate2, string, string, int> issue
+    )
     {
         var directory = new TextArgument("DIRECTORY", "The directory of the certificates; created if missing.");
         var names = new Argument<string[]>("NAME") { Description = nameDescription, Arity = ArgumentArity.OneOrMore };
-        var days = new NumberOption<int>("--days", "How long the certificates are valid.", 365) { HelpName = "DAYS", Min = 1, Max = MaxDays };
+        var days = new NumberOption<int>("--days", "How long the certificates are valid.", 365)
+        {
+            HelpName = "DAYS",
+            Min = 1,
+            Max = MaxDays,
+        };
         var command = new Command(verb, description) { directory, names, days };
         command.SetAction(isWrite: false, (session, _) =>
         {
             int valid = days.GetRequiredValue(session);
-            Write(session, directory.GetValue(session), session.Parsed.GetValue(names)!,
-                (ca, path, name) => issue(session, ca, path, name, valid));
+            Write(session, directory.GetValue(session), session.Parsed.GetValue(names)!, (ca, path, name) =>
+                issue(session, ca, path, name, valid)
+            );
             return Task.FromResult(ExitCode.Ok);
         });
         return command;
     }
 
-    private static void Write(Session session, string directory, string[] names, Action<X509Certificate2, string, string> issue)
+    private static void Write(
+        Session session,
+        string directory,
+        string[] names,
+        Action<X509Certificate2, string, string> issue
+    )
     {
         try
         {
@@ -73,7 +108,9 @@ internal static class TlsCommand
             {
                 if (Uri.CheckHostName(name) == UriHostNameType.Unknown)
                 {
-                    throw new UsageException($"'{name}' cannot be in a certificate: use letters, digits, dots and hyphens");
+                    throw new UsageException(
+                        $"'{name}' cannot be in a certificate: use letters, digits, dots and hyphens"
+                    );
                 }
 
                 issue(ca, directory, name);
@@ -94,10 +131,20 @@ internal static class TlsCommand
         {
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             CertificateRequest request = new("CN=RaftStore CA", key, HashAlgorithmName.SHA256);
-            request.CertificateExtensions.Add(new X509BasicConstraintsExtension(
-                certificateAuthority: true, hasPathLengthConstraint: true, pathLengthConstraint: 0, critical: true));
-            request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
-            request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+            request.CertificateExtensions.Add(
+                new X509BasicConstraintsExtension(
+                    certificateAuthority: true,
+                    hasPathLengthConstraint: true,
+                    pathLengthConstraint: 0,
+                    critical: true
+                )
+            );
+            request.CertificateExtensions.Add(
+                new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
+            );
+            request.CertificateExtensions.Add(
+                new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false)
+            );
             DateTimeOffset from = DateTimeOffset.UtcNow - ClockSkew;
             using X509Certificate2 certificate = request.CreateSelfSigned(from, from.AddYears(CaYears));
             Save(path, certificate.ExportCertificatePem(), key);
@@ -113,7 +160,15 @@ internal static class TlsCommand
         }
     }
 
-    private static void Issue(Session session, X509Certificate2 ca, string path, string name, IEnumerable<string> hosts, int days, params Oid[] usages)
+    private static void Issue(
+        Session session,
+        X509Certificate2 ca,
+        string path,
+        string name,
+        IEnumerable<string> hosts,
+        int days,
+        params Oid[] usages
+    )
     {
         if (File.Exists(path + ".crt"))
         {
@@ -142,25 +197,39 @@ internal static class TlsCommand
         }
 
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([.. usages], critical: false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(ca, true, false));
 
         // A certificate's validity period must lie within that of its CA.
-        (DateTimeOffset from, DateTimeOffset until) = (DateTimeOffset.UtcNow - ClockSkew, DateTimeOffset.UtcNow.AddDays(days));
+        (DateTimeOffset from, DateTimeOffset until) = (
+            DateTimeOffset.UtcNow - ClockSkew,
+            DateTimeOffset.UtcNow.AddDays(days)
+        );
         try
         {
             using X509Certificate2 certificate = request.Create(
-                ca, from > ca.NotBefore ? from : ca.NotBefore, until < ca.NotAfter ? until : ca.NotAfter, RandomNumberGenerator.GetBytes(16));
+                ca,
+                from > ca.NotBefore ? from : ca.NotBefore,
+                until < ca.NotAfter ? until : ca.NotAfter,
+                RandomNumberGenerator.GetBytes(16)
+            );
             Save(path, certificate.ExportCertificatePem(), key);
         }
         catch (ArgumentException)
         {
-            throw new UsageException($"ca.crt cannot sign {path}.crt. It must be a CA certificate that is valid now, with an ECDSA key");
+            throw new UsageException(
+                $"ca.crt cannot sign {path}.crt. It must be a CA certificate that is valid now, with an ECDSA key"
+            );
         }
     }
 
-    /// <summary>Writes the private key before the certificate, so that no certificate exists without its key. Only the file's owner can read the key.</summary>
+    /// <summary>
+    /// Writes the private key before the certificate, so that no certificate exists without its key. Only the file's
+    /// owner can read the key.
+    /// </summary>
     private static void Save(string path, string certificate, ECDsa key)
     {
         using (StreamWriter writer = new(LocalDisk.CreateSecret(path + ".key")))

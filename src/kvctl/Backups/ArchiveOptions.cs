@@ -6,18 +6,36 @@ using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.Backups;
 
-/// <summary>The options of a command that reads the target of automatic backups, and the steps that all such commands share.</summary>
+/// <summary>
+/// The options of a command that reads the target of automatic backups, and the steps that all such commands share.
+/// </summary>
 internal sealed class ArchiveOptions
 {
-    private readonly TextOption _endpoint = new("--s3-endpoint", "URL",
-        "The URL of an S3-compatible server. Credentials come from the AWS_* variables. Default: Amazon S3.", "--backup-s3-endpoint");
+    private readonly TextOption _endpoint = new(
+        "--s3-endpoint",
+        "URL",
+        "The URL of an S3-compatible server. Credentials come from the AWS_* variables. Default: Amazon S3.",
+        "--backup-s3-endpoint"
+    );
 
-    private readonly TextOption _keyFile = new("--key-file", "FILE", "The nodes' --backup-key-file.", "--backup-key-file");
+    private readonly TextOption _keyFile = new(
+        "--key-file",
+        "FILE",
+        "The nodes' --backup-key-file.",
+        "--backup-key-file"
+    );
 
-    private readonly TextOption _cluster = new("--source-cluster", "ID", "The id of the cluster whose backups to use, if the target holds several.");
+    private readonly TextOption _cluster = new(
+        "--source-cluster",
+        "ID",
+        "The id of the cluster whose backups to use, if the target holds several."
+    );
 
-    private readonly TextOption _versionAt = new("--s3-version-at", "TIME",
-        "In a versioned bucket, read the last version of each file from this time or age, or from \"now\", even if the file was deleted.");
+    private readonly TextOption _versionAt = new(
+        "--s3-version-at",
+        "TIME",
+        "In a versioned bucket, read the last version of each file from this time or age, or from \"now\", even if the file was deleted."
+    );
 
     public IReadOnlyList<Option> All => [_endpoint, _keyFile, _cluster, _versionAt];
 
@@ -35,13 +53,26 @@ internal sealed class ArchiveOptions
     }
 
     /// <exception cref="UsageException">There are several catalogs.</exception>
-    public static BackupCatalog Only(BackupCatalog[] catalogs) => catalogs is [var only] ? only : throw new UsageException(
-        "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
-            $"{catalog.Cluster} ({(catalog.Manifest is { Members: [_, ..] members } ? $"members {members}; " : "")}last written at "
-            + $"{ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Concat(catalog.Missing).Max(file => file.Time))})")));
+    public static BackupCatalog Only(BackupCatalog[] catalogs) =>
+        catalogs is [var only]
+            ? only
+            : throw new UsageException(
+                "the target holds backups of several clusters. Choose one with --source-cluster: "
+                    + string.Join(
+                        ", ",
+                        catalogs.Select(catalog =>
+                            $"{catalog.Cluster} ({(catalog.Manifest is { Members: [_, ..] members } ? $"members {members}; " : "")}last written at "
+                            + $"{ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Concat(catalog.Missing).Max(file => file.Time))})"
+                        )
+                    )
+            );
 
     /// <inheritdoc cref="Session.ReadProgress" path="/summary"/>
-    public static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)
+    public static Action<int> Progress(
+        Session session,
+        IEnumerable<ArchiveFile> files,
+        CancellationToken cancellationToken
+    )
     {
         long total = files.Sum(file => file.Bytes) >> 20;
         return session.ReadProgress(read => $"read {read} of {Math.Max(read, total)} MiB", cancellationToken);
@@ -56,8 +87,11 @@ internal sealed class ArchiveOptions
     }
 
     /// <summary>The cluster that <c>--source-cluster</c> names; null without that option.</summary>
-    public ClusterId? SourceCluster(Session session) => _cluster.GetValue(session) is not { } id ? null
-        : BackupArchive.ParseCluster(id) ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
+    public ClusterId? SourceCluster(Session session) =>
+        _cluster.GetValue(session) is not { } id
+            ? null
+            : BackupArchive.ParseCluster(id)
+                ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
 
     /// <summary>Validates the options and reads the key file. Does not access the target.</summary>
     /// <exception cref="BackupException">The target, the endpoint or the key file is not valid.</exception>
@@ -65,7 +99,9 @@ internal sealed class ArchiveOptions
     {
         if (target == "-")
         {
-            throw new UsageException("automatic backups are many files, so TARGET cannot be -; for one snapshot, use kvctl snapshot restore -");
+            throw new UsageException(
+                "automatic backups are many files, so TARGET cannot be -; for one snapshot, use kvctl snapshot restore -"
+            );
         }
 
         DateTime? versionAt = _versionAt.GetValue(session) switch
@@ -75,35 +111,66 @@ internal sealed class ArchiveOptions
 
             // The server's clock may be ahead of this machine's.
             "now" => DateTime.MaxValue,
-            string text => Moment.TryParse(text, out Moment? moment) && moment.Fix(DateTimeOffset.UtcNow).Time is { } time ? time.UtcDateTime
-                : throw new UsageException($"--s3-version-at '{text}' is not \"now\", an age such as 10m, or a time such as 2026-03-01T14:05:00Z"),
+            string text => Moment.TryParse(text, out Moment? moment)
+            && moment.Fix(DateTimeOffset.UtcNow).Time is { } time
+                ? time.UtcDateTime
+                : throw new UsageException(
+                    $"--s3-version-at '{text}' is not \"now\", an age such as 10m, or a time such as 2026-03-01T14:05:00Z"
+                ),
         };
-        return new BackupArchive(target, _endpoint.GetValue(session), _keyFile.GetValue(session), cancellationToken, versionAt);
+        return new BackupArchive(
+            target,
+            _endpoint.GetValue(session),
+            _keyFile.GetValue(session),
+            cancellationToken,
+            versionAt
+        );
     }
 
     /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>
-    public Task<int> RunAsync(Session session, string target, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) =>
-        Task.Run(() =>
-        {
-            ClusterId? chosen = SourceCluster(session);
-            try
+    public Task<int> RunAsync(
+        Session session,
+        string target,
+        Func<BackupArchive, BackupCatalog[], int> run,
+        CancellationToken cancellationToken
+    ) =>
+        Task.Run(
+            () =>
             {
-                using BackupArchive archive = Open(session, target, cancellationToken);
-                return run(archive, Catalogs(archive, chosen));
-            }
-            catch (BackupException failure)
-            {
-                return Report(session, failure);
-            }
-        }, cancellationToken);
+                ClusterId? chosen = SourceCluster(session);
+                try
+                {
+                    using BackupArchive archive = Open(session, target, cancellationToken);
+                    return run(archive, Catalogs(archive, chosen));
+                }
+                catch (BackupException failure)
+                {
+                    return Report(session, failure);
+                }
+            },
+            cancellationToken
+        );
 
     /// <summary>Lists the files of one cluster, or of all if none is chosen. Blocks.</summary>
     /// <returns>At least one catalog.</returns>
     public static BackupCatalog[] Catalogs(BackupArchive archive, ClusterId? chosen)
     {
-        BackupCatalog[] catalogs = [.. (chosen is { } one ? [one] : archive.ListClusters()).Select(archive.List).Where(found => found.LastRevision > 0)];
-        return catalogs.Length > 0 ? catalogs : throw new BackupException(BackupError.NotFound,
-            $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to"
-            + (archive.Directory is null ? ". If they were deleted from a versioned bucket, add --s3-version-at now" : ""));
+        BackupCatalog[] catalogs =
+        [
+            .. (chosen is { } one ? [one] : archive.ListClusters())
+                .Select(archive.List)
+                .Where(found => found.LastRevision > 0),
+        ];
+        return catalogs.Length > 0
+            ? catalogs
+            : throw new BackupException(
+                BackupError.NotFound,
+                $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to"
+                    + (
+                        archive.Directory is null
+                            ? ". If they were deleted from a versioned bucket, add --s3-version-at now"
+                            : ""
+                    )
+            );
     }
 }

@@ -8,80 +8,142 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Backups;
 
-/// <summary><c>kvctl backup list</c>, <c>verify</c> and <c>restore</c>: work on the target of automatic backups, without any node.</summary>
+/// <summary>
+/// <c>kvctl backup list</c>, <c>verify</c> and <c>restore</c>: work on the target of automatic backups, without any
+/// node.
+/// </summary>
 internal sealed class BackupCommand
 {
-    private readonly TextArgument _target = new("TARGET", "The nodes' --backup-to: a directory, or s3://BUCKET/PREFIX.");
+    private readonly TextArgument _target = new(
+        "TARGET",
+        "The nodes' --backup-to: a directory, or s3://BUCKET/PREFIX."
+    );
 
     private readonly ArchiveOptions _archive = new();
 
-    public static Command Create() => new("backup", "Lists, verifies or restores automatic backups. Nodes take them if they run with --backup-to.")
-    {
-        new BackupCommand().CreateList(),
-        new BackupCommand().CreateVerify(),
-        new BackupCommand().CreateRestore(),
-    };
+    public static Command Create() =>
+        new("backup", "Lists, verifies or restores automatic backups. Nodes take them if they run with --backup-to.")
+        {
+            new BackupCommand().CreateList(),
+            new BackupCommand().CreateVerify(),
+            new BackupCommand().CreateRestore(),
+        };
 
     private Command CreateList()
     {
         _target.Arity = ArgumentArity.ZeroOrOne;
-        Command command = new("list", "Lists the backups in a target, and the revisions that can be restored. Without TARGET, asks the running cluster, "
-            + "and exits with 6 if its backups are failing.") { _target };
+        Command command = new(
+            "list",
+            "Lists the backups in a target, and the revisions that can be restored. Without TARGET, asks the running cluster, "
+                + "and exits with 6 if its backups are failing."
+        )
+        {
+            _target,
+        };
         _archive.AddTo(command);
-        command.SetAction(isWrite: false, (session, cancellationToken) => session.Parsed.GetValue(_target) is null
-            ? ShowStatusAsync(session, cancellationToken)
-            : RunAsync(session, (_, catalogs) => List(session, catalogs), cancellationToken));
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
+            session.Parsed.GetValue(_target) is null
+                ? ShowStatusAsync(session, cancellationToken)
+                : RunAsync(session, (_, catalogs) => List(session, catalogs), cancellationToken)
+        );
         return command;
     }
 
     private Command CreateVerify()
     {
-        Command command = new("verify", "Checks every byte of all backups and archived changes. Exits with 6 if a needed file is missing or "
-            + "damaged, or if the newest changes cannot be restored.") { _target };
+        Command command = new(
+            "verify",
+            "Checks every byte of all backups and archived changes. Exits with 6 if a needed file is missing or "
+                + "damaged, or if the newest changes cannot be restored."
+        )
+        {
+            _target,
+        };
         _archive.AddTo(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
-            RunAsync(session, (archive, catalogs) => Verify(session, archive, catalogs, cancellationToken), cancellationToken));
+            RunAsync(
+                session,
+                (archive, catalogs) => Verify(session, archive, catalogs, cancellationToken),
+                cancellationToken
+            )
+        );
         return command;
     }
 
     private Command CreateRestore()
     {
-        Option<long?> revision = new("--revision") { Description = "Restore the store as it was when this revision was written.", HelpName = "N" };
-        TextOption time = new("--time", "TIME", "Restore the store as of this time (2026-03-01T14:05:00Z) or age (10m).");
-        TextOption backup = new("--backup", "NAME", "Start from this full backup, even if it is not verified.");
-        FlagOption inexact = new("--allow-inexact", "If the exact state is in doubt or after a gap, restore the nearest earlier one.");
-        Command command = new("restore", "Creates a new cluster from a backup and the archived changes. It has one member and a new id. By default, restores "
-            + "the newest archived revision.")
+        Option<long?> revision = new("--revision")
         {
-            _target, revision, time, backup, inexact,
+            Description = "Restore the store as it was when this revision was written.",
+            HelpName = "N",
+        };
+        TextOption time = new(
+            "--time",
+            "TIME",
+            "Restore the store as of this time (2026-03-01T14:05:00Z) or age (10m)."
+        );
+        TextOption backup = new("--backup", "NAME", "Start from this full backup, even if it is not verified.");
+        FlagOption inexact = new(
+            "--allow-inexact",
+            "If the exact state is in doubt or after a gap, restore the nearest earlier one."
+        );
+        Command command = new(
+            "restore",
+            "Creates a new cluster from a backup and the archived changes. It has one member and a new id. By default, restores "
+                + "the newest archived revision."
+        )
+        {
+            _target,
+            revision,
+            time,
+            backup,
+            inexact,
         };
         _archive.AddTo(command);
         Func<ParseResult, RestoreTarget> destination = SnapshotCommand.AddRestoreOptions(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
-            RestorePoint point = new(session.Parsed.GetValue(revision) ?? long.MaxValue, ParseTime(time.GetValue(session)), backup.GetValue(session))
+            RestorePoint point = new(
+                session.Parsed.GetValue(revision) ?? long.MaxValue,
+                ParseTime(time.GetValue(session)),
+                backup.GetValue(session)
+            )
             {
                 AllowsInexact = inexact.GetValue(session),
                 Now = DateTime.UtcNow,
             };
-            RestoreTarget into = point.Time is null || point.Revision == long.MaxValue
-                ? destination(session.Parsed) : throw new UsageException("give --revision or --time, not both");
+            RestoreTarget into =
+                point.Time is null || point.Revision == long.MaxValue
+                    ? destination(session.Parsed)
+                    : throw new UsageException("give --revision or --time, not both");
             SnapshotFiles.Check(into);
 
             // Reject a non-empty directory now, because the restore itself would notice only after the download.
-            if (Directory.Exists(into.Data) && Directory.EnumerateFileSystemEntries(into.Data).Any(entry => Path.GetFileName(entry) != "lost+found"))
+            if (
+                Directory.Exists(into.Data)
+                && Directory.EnumerateFileSystemEntries(into.Data).Any(entry => Path.GetFileName(entry) != "lost+found")
+            )
             {
-                throw new UsageException($"--data {into.Data} is not empty. A restore never overwrites: name a new directory");
+                throw new UsageException(
+                    $"--data {into.Data} is not empty. A restore never overwrites: name a new directory"
+                );
             }
 
             return RunAsync(
-                session, (archive, catalogs) => Restore(session, archive, ArchiveOptions.Only(catalogs), point, into, cancellationToken), cancellationToken);
+                session,
+                (archive, catalogs) =>
+                    Restore(session, archive, ArchiveOptions.Only(catalogs), point, into, cancellationToken),
+                cancellationToken
+            );
         });
         return command;
     }
 
-    private Task<int> RunAsync(Session session, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) =>
-        _archive.RunAsync(session, _target.GetValue(session), run, cancellationToken);
+    private Task<int> RunAsync(
+        Session session,
+        Func<BackupArchive, BackupCatalog[], int> run,
+        CancellationToken cancellationToken
+    ) => _archive.RunAsync(session, _target.GetValue(session), run, cancellationToken);
 
     private static async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
     {
@@ -92,17 +154,27 @@ internal sealed class BackupCommand
         }
         else if (status.Target is not null)
         {
-            string archived = status.ArchivedRevision is { } revision ? $"archived up to revision {revision}" : "no backup yet";
-            session.Print($"{status.Target}: a backup every {ApiDuration.Format(status.IntervalMs ?? 0)}, {archived}\n");
+            string archived = status.ArchivedRevision is { } revision
+                ? $"archived up to revision {revision}"
+                : "no backup yet";
+            session.Print(
+                $"{status.Target}: a backup every {ApiDuration.Format(status.IntervalMs ?? 0)}, {archived}\n"
+            );
             PrintBackups(session, status.Backups);
         }
 
         if (status.Target is null || status.LastError is not null)
         {
-            session.Note(status.LastError is { } error ? $"backups are failing: {error}" : "automatic backups are off. Start the nodes with --backup-to");
+            session.Note(
+                status.LastError is { } error
+                    ? $"backups are failing: {error}"
+                    : "automatic backups are off. Start the nodes with --backup-to"
+            );
         }
 
-        return status.LastError is not null ? ExitCode.CheckFailed : status.Target is null ? ExitCode.NotFound : ExitCode.Ok;
+        return status.LastError is not null ? ExitCode.CheckFailed
+            : status.Target is null ? ExitCode.NotFound
+            : ExitCode.Ok;
     }
 
     private static int List(Session session, BackupCatalog[] catalogs)
@@ -115,10 +187,21 @@ internal sealed class BackupCommand
                 continue;
             }
 
-            session.Print($"cluster {catalog.Cluster}: {TextFormat.Count(catalog.Backups.Count, "backup")}, "
-                + $"{TextFormat.Count(catalog.Changes.Count, "file")} of changes{(catalog.Manifest is { } known ? $"; members {known.Members}" : "")}\n");
-            PrintBackups(session, catalog.Backups.Reverse()
-                .Select(file => new BackupInfo(file.Name + (file.IsVerified ? "" : " (not verified)"), file.Time, file.Revision, file.Bytes)));
+            session.Print(
+                $"cluster {catalog.Cluster}: {TextFormat.Count(catalog.Backups.Count, "backup")}, "
+                    + $"{TextFormat.Count(catalog.Changes.Count, "file")} of changes{(catalog.Manifest is { } known ? $"; members {known.Members}" : "")}\n"
+            );
+            PrintBackups(
+                session,
+                catalog
+                    .Backups.Reverse()
+                    .Select(file => new BackupInfo(
+                        file.Name + (file.IsVerified ? "" : " (not verified)"),
+                        file.Time,
+                        file.Revision,
+                        file.Bytes
+                    ))
+            );
             PrintRanges(session, catalog);
             NoteMissing(session, catalog);
         }
@@ -126,21 +209,35 @@ internal sealed class BackupCommand
         return ExitCode.Ok;
     }
 
-    private static int Verify(Session session, BackupArchive archive, BackupCatalog[] catalogs, CancellationToken cancellationToken)
+    private static int Verify(
+        Session session,
+        BackupArchive archive,
+        BackupCatalog[] catalogs,
+        CancellationToken cancellationToken
+    )
     {
         bool isGood = true;
         foreach (BackupCatalog catalog in catalogs)
         {
-            ILookup<string?, ArchiveFile> byKeyError = catalog.Backups.Concat(catalog.Changes).ToLookup(archive.KeyError);
-            ArchiveFile[] files = [.. byKeyError[null]], skipped = [.. byKeyError.Where(group => group.Key is not null).SelectMany(group => group)];
+            ILookup<string?, ArchiveFile> byKeyError = catalog
+                .Backups.Concat(catalog.Changes)
+                .ToLookup(archive.KeyError);
+            ArchiveFile[] files = [.. byKeyError[null]],
+                skipped = [.. byKeyError.Where(group => group.Key is not null).SelectMany(group => group)];
             Action<int> progress = ArchiveOptions.Progress(session, files, cancellationToken);
             ArchiveFile[] bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
             BackupCatalog intact = catalog.Without([.. bad, .. skipped]);
 
-            // The cluster may have given up files while the target was unreachable. What has just been read is not lost.
+            // The cluster may have given up files while the target was unreachable. What has just been read is not
+            // lost.
             if (intact.Manifest is { } manifest)
             {
-                intact = intact with { Manifest = manifest.WithFound([.. manifest.Lost.Union(manifest.Repaired).Intersect(files).Except(bad)]) };
+                intact = intact with
+                {
+                    Manifest = manifest.WithFound([
+                        .. manifest.Lost.Union(manifest.Repaired).Intersect(files).Except(bad),
+                    ]),
+                };
             }
 
             if (session.IsJson)
@@ -149,7 +246,9 @@ internal sealed class BackupCommand
             }
             else
             {
-                session.Print($"cluster {catalog.Cluster}: {files.Length - bad.Length} of {TextFormat.Count(files.Length, "file")} verified\n");
+                session.Print(
+                    $"cluster {catalog.Cluster}: {files.Length - bad.Length} of {TextFormat.Count(files.Length, "file")} verified\n"
+                );
                 PrintRanges(session, intact);
             }
 
@@ -169,10 +268,15 @@ internal sealed class BackupCommand
     /// <summary>True if the newest state can be restored, and each lost file has been made up for.</summary>
     private static bool IsComplete(Session session, BackupCatalog intact, ArchiveFile[] lost)
     {
-        ArchiveFile[] harmless = [.. lost.Where(file => intact.Replaces(file) || intact.Manifest?.Repaired.Contains(file) == true)];
+        ArchiveFile[] harmless =
+        [
+            .. lost.Where(file => intact.Replaces(file) || intact.Manifest?.Repaired.Contains(file) == true),
+        ];
         foreach (ArchiveFile file in harmless)
         {
-            session.Note($"{file.Path} is not needed: {(intact.Replaces(file) ? "other files hold its changes" : "the cluster has taken a new backup since")}");
+            session.Note(
+                $"{file.Path} is not needed: {(intact.Replaces(file) ? "other files hold its changes" : "the cluster has taken a new backup since")}"
+            );
         }
 
         if (intact.Ranges() is not [.., var last] || last.LastRevision < intact.LastRevision)
@@ -193,7 +297,9 @@ internal sealed class BackupCommand
 
         if (catalog.Manifest is null)
         {
-            session.Note($"{catalog.Cluster}/manifest is missing or damaged, so the newest files may be missing unnoticed");
+            session.Note(
+                $"{catalog.Cluster}/manifest is missing or damaged, so the newest files may be missing unnoticed"
+            );
         }
     }
 
@@ -217,9 +323,19 @@ internal sealed class BackupCommand
     }
 
     private static int Restore(
-        Session session, BackupArchive archive, BackupCatalog catalog, RestorePoint point, RestoreTarget into, CancellationToken cancellationToken)
+        Session session,
+        BackupArchive archive,
+        BackupCatalog catalog,
+        RestorePoint point,
+        RestoreTarget into,
+        CancellationToken cancellationToken
+    )
     {
-        Action<int> progress = ArchiveOptions.Progress(session, catalog.Plan(point).Where(file => !(file.Time > point.Time)), cancellationToken);
+        Action<int> progress = ArchiveOptions.Progress(
+            session,
+            catalog.Plan(point).Where(file => !(file.Time > point.Time)),
+            cancellationToken
+        );
         RestoredStore restored;
         try
         {
@@ -227,8 +343,16 @@ internal sealed class BackupCommand
         }
         catch (BackupException refusal) when (refusal.Error is BackupError.Unreadable or BackupError.InDoubt)
         {
-            throw new BackupException(refusal.Error, $"{refusal.Message}. Nothing was written. " + (refusal.Error == BackupError.InDoubt
-                ? "--allow-inexact restores the nearest earlier state" : "kvctl backup verify shows what can be restored"), refusal);
+            throw new BackupException(
+                refusal.Error,
+                $"{refusal.Message}. Nothing was written. "
+                    + (
+                        refusal.Error == BackupError.InDoubt
+                            ? "--allow-inexact restores the nearest earlier state"
+                            : "kvctl backup verify shows what can be restored"
+                    ),
+                refusal
+            );
         }
 
         using KvStore store = restored.Store;
@@ -239,42 +363,91 @@ internal sealed class BackupCommand
 
         if (point.Revision != long.MaxValue && !session.IsJson)
         {
-            session.Note($"authentication is {(store.Current.Table<AuthView>().IsEnabled ? "on" : "off")}. Later changes of users and settings are left out");
+            session.Note(
+                $"authentication is {(store.Current.Table<AuthView>().IsEnabled ? "on" : "off")}. Later changes of users and settings are left out"
+            );
         }
 
-        return SnapshotFiles.CreateCluster(session, into, catalog.Cluster, restored.LastEntry, catalog.LastRevision, store);
+        return SnapshotFiles.CreateCluster(
+            session,
+            into,
+            catalog.Cluster,
+            restored.LastEntry,
+            catalog.LastRevision,
+            store
+        );
     }
 
-    /// <summary>Parses an age or a time. The time must include a time zone, because guessing the zone could shift the time by hours.</summary>
-    private static DateTime? ParseTime(string? text) => text is null ? null
-        : Moment.TryParse(text, out Moment? moment) && moment.Age is not null ? moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime
+    /// <summary>
+    /// Parses an age or a time. The time must include a time zone, because guessing the zone could shift the time by
+    /// hours.
+    /// </summary>
+    private static DateTime? ParseTime(string? text) =>
+        text is null ? null
+        : Moment.TryParse(text, out Moment? moment) && moment.Age is not null
+            ? moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime
         : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
-            && DateTimeOffset.TryParse(text, out DateTimeOffset time) ? time.UtcDateTime
-        : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m");
+        && DateTimeOffset.TryParse(text, out DateTimeOffset time)
+            ? time.UtcDateTime
+        : throw new UsageException(
+            $"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m"
+        );
 
-    private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) => TablePrinter.Print(session.Io, ["time", "revision", "bytes", "name"],
-        backups.Select(backup => new[] { ArchiveFile.Format(backup.Time), backup.Revision.ToString(), backup.Bytes.ToString(), backup.Name }), "bytes", "name");
+    private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) =>
+        TablePrinter.Print(
+            session.Io,
+            ["time", "revision", "bytes", "name"],
+            backups.Select(backup =>
+                new[]
+                {
+                    ArchiveFile.Format(backup.Time),
+                    backup.Revision.ToString(),
+                    backup.Bytes.ToString(),
+                    backup.Name,
+                }
+            ),
+            "bytes",
+            "name"
+        );
 
     private static void PrintRanges(Session session, BackupCatalog catalog)
     {
         long end = 0;
         foreach (RestorableRange range in catalog.Ranges())
         {
-            session.Print(end == 0 || range.FirstRevision == end + 1 ? "" : $"gap:        revisions {end + 1} to {range.FirstRevision - 1}\n");
-            session.Print($"restorable: revisions {range.FirstRevision} to {range.LastRevision}, "
-                + $"from {ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)}\n");
+            session.Print(
+                end == 0 || range.FirstRevision == end + 1
+                    ? ""
+                    : $"gap:        revisions {end + 1} to {range.FirstRevision - 1}\n"
+            );
+            session.Print(
+                $"restorable: revisions {range.FirstRevision} to {range.LastRevision}, "
+                    + $"from {ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)}\n"
+            );
             end = range.LastRevision;
         }
 
-        session.Print(end == catalog.LastRevision ? "" : $"gap:        revisions {end + 1} to {catalog.LastRevision}\n");
+        session.Print(
+            end == catalog.LastRevision ? "" : $"gap:        revisions {end + 1} to {catalog.LastRevision}\n"
+        );
     }
 
     private static string ToJson(BackupCatalog catalog, IEnumerable<string>? unreadable = null)
     {
-        var backups = catalog.Backups.Reverse().Select(file => new BackupOutput(file.Name, file.Time, file.Revision, file.Bytes, file.IsVerified));
+        var backups = catalog
+            .Backups.Reverse()
+            .Select(file => new BackupOutput(file.Name, file.Time, file.Revision, file.Bytes, file.IsVerified));
         string[] missing = [.. catalog.Missing.Select(file => file.Name).Except(unreadable ?? [])];
         return Json.Line(
-            new(catalog.Cluster.ToString(), catalog.Manifest?.Members.Split(','), backups, catalog.Ranges(), missing.Length == 0 ? null : missing, unreadable),
-            BackupJson.Default.CatalogOutput);
+            new(
+                catalog.Cluster.ToString(),
+                catalog.Manifest?.Members.Split(','),
+                backups,
+                catalog.Ranges(),
+                missing.Length == 0 ? null : missing,
+                unreadable
+            ),
+            BackupJson.Default.CatalogOutput
+        );
     }
 }

@@ -13,64 +13,124 @@ internal static class BenchCommand
     private const long DefaultReadKeys = 10_000;
 
     private static readonly (string Name, BenchWorkload Value)[] Workloads =
-        [("put", BenchWorkload.Put), ("get", BenchWorkload.Get), ("stale", BenchWorkload.Stale), ("mixed", BenchWorkload.Mixed)];
+    [
+        ("put", BenchWorkload.Put),
+        ("get", BenchWorkload.Get),
+        ("stale", BenchWorkload.Stale),
+        ("mixed", BenchWorkload.Mixed),
+    ];
 
     private static readonly (string Name, BenchTarget Value)[] Targets =
-        [("raftstore", BenchTarget.RaftStore), ("etcd", BenchTarget.Etcd), ("null", BenchTarget.Null)];
+    [
+        ("raftstore", BenchTarget.RaftStore),
+        ("etcd", BenchTarget.Etcd),
+        ("null", BenchTarget.Null),
+    ];
 
     public static Command Create()
     {
         var workload = new Argument<string>("WORKLOAD")
         {
-            Description = "put: writes · get: linearizable reads · stale: stale reads · mixed: writes and linearizable reads",
+            Description =
+                "put: writes · get: linearizable reads · stale: stale reads · mixed: writes and linearizable reads",
             HelpName = "put|get|stale|mixed",
         };
-        Option<string> clients = SharedOptions.Text("--clients", "N,…", "1,16,64,256",
+        Option<string> clients = SharedOptions.Text(
+            "--clients",
+            "N,…",
+            "1,16,64,256",
             "How many clients to run; several numbers give several runs. A client sends one request at a time on its own connection "
-            + "(etcd: about 20 share one).");
+                + "(etcd: about 20 share one)."
+        );
         var duration = new DurationOption("--duration", "How long to measure each run.", "10s");
         var warmup = new DurationOption("--warmup", "How long to run before measuring.", "2s") { AllowsZero = true };
-        var valueSize = new NumberOption<int>("--value-size", "The size of each value.", 256) { HelpName = "BYTES", Max = MaxValueBytes };
+        var valueSize = new NumberOption<int>("--value-size", "The size of each value.", 256)
+        {
+            HelpName = "BYTES",
+            Max = MaxValueBytes,
+        };
         var keys = new Option<long?>("--keys")
         {
             Description = "The number of keys; 0 gives every write a new key. Default: 0 for put, else 10000.",
             HelpName = "N",
         };
-        var reads = new NumberOption<int>("--reads", "The percentage of reads in a mixed workload.", 50) { HelpName = "PERCENT", Max = 100 };
-        var skipPreload = new FlagOption("--skip-preload", "Do not write the keys first, because an earlier run did.");
-        Option<string> target = SharedOptions.Text("--target", "raftstore|etcd|null", "raftstore",
-            "raftstore; etcd: over gRPC, by default at 127.0.0.1:2379; null: an empty endpoint, by default at 127.0.0.1:7480.");
-        var pids = new TextOption("--pids", "PID,…", "Server processes on this machine. Prints the CPU time they use per operation.");
-        var seed = new NumberOption<int>("--seed", "The seed for the keys and values.", 1) { Min = int.MinValue };
-        var threads = new NumberOption<int>("--threads", "The thread limit of the load generator. Default: about one per core.") { Min = 1, Max = 64 };
-        var command = new Command("bench", "Measures throughput and latency. A narrow terminal gets fewer columns; -o json has everything. "
-            + $"Its keys begin with {RequestGenerator.KeyPrefix}; remove them with kvctl del --prefix {RequestGenerator.KeyPrefix}")
+        var reads = new NumberOption<int>("--reads", "The percentage of reads in a mixed workload.", 50)
         {
-            workload, clients, duration, warmup, valueSize, keys, reads, skipPreload, target, pids, seed, threads,
+            HelpName = "PERCENT",
+            Max = 100,
+        };
+        var skipPreload = new FlagOption("--skip-preload", "Do not write the keys first, because an earlier run did.");
+        Option<string> target = SharedOptions.Text(
+            "--target",
+            "raftstore|etcd|null",
+            "raftstore",
+            "raftstore; etcd: over gRPC, by default at 127.0.0.1:2379; null: an empty endpoint, by default at 127.0.0.1:7480."
+        );
+        var pids = new TextOption(
+            "--pids",
+            "PID,…",
+            "Server processes on this machine. Prints the CPU time they use per operation."
+        );
+        var seed = new NumberOption<int>("--seed", "The seed for the keys and values.", 1) { Min = int.MinValue };
+        var threads = new NumberOption<int>(
+            "--threads",
+            "The thread limit of the load generator. Default: about one per core."
+        )
+        {
+            Min = 1,
+            Max = 64,
+        };
+        var command = new Command(
+            "bench",
+            "Measures throughput and latency. A narrow terminal gets fewer columns; -o json has everything. "
+                + $"Its keys begin with {RequestGenerator.KeyPrefix}; remove them with kvctl del --prefix {RequestGenerator.KeyPrefix}"
+        )
+        {
+            workload,
+            clients,
+            duration,
+            warmup,
+            valueSize,
+            keys,
+            reads,
+            skipPreload,
+            target,
+            pids,
+            seed,
+            threads,
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             BenchWorkload benchWorkload = ParseName("WORKLOAD", session.Parsed.GetValue(workload)!, Workloads);
             BenchTarget benchTarget = ParseName("--target", session.Parsed.GetValue(target)!, Targets);
             long keyCount = session.Parsed.GetValue(keys) ?? (benchWorkload == BenchWorkload.Put ? 0 : DefaultReadKeys);
-            return RunAsync(session, new BenchOptions
-            {
-                Workload = benchWorkload,
-                Target = benchTarget,
-                Endpoints = EndpointsOf(session, benchTarget),
-                Authorization = session.Authorization,
-                Tls = session.Tls,
-                Clients = ParseNumbers("--clients", session.Parsed.GetValue(clients)!, MaxClients),
-                Duration = duration.GetRequiredValue(session),
-                Warmup = warmup.GetRequiredValue(session),
-                ValueBytes = valueSize.GetRequiredValue(session),
-                Keys = Numbers.InRange<long>(keys.Name, keyCount, benchWorkload == BenchWorkload.Put ? 0 : 1, 1_000_000_000_000),
-                ReadPercent = reads.GetRequiredValue(session),
-                SkipsPreload = skipPreload.GetValue(session),
-                Seed = seed.GetRequiredValue(session),
-                Threads = threads.GetValue(session),
-                Pids = pids.GetValue(session) is { } list ? ParsePids(list) : [],
-            }, cancellationToken);
+            return RunAsync(
+                session,
+                new BenchOptions
+                {
+                    Workload = benchWorkload,
+                    Target = benchTarget,
+                    Endpoints = EndpointsOf(session, benchTarget),
+                    Authorization = session.Authorization,
+                    Tls = session.Tls,
+                    Clients = ParseNumbers("--clients", session.Parsed.GetValue(clients)!, MaxClients),
+                    Duration = duration.GetRequiredValue(session),
+                    Warmup = warmup.GetRequiredValue(session),
+                    ValueBytes = valueSize.GetRequiredValue(session),
+                    Keys = Numbers.InRange<long>(
+                        keys.Name,
+                        keyCount,
+                        benchWorkload == BenchWorkload.Put ? 0 : 1,
+                        1_000_000_000_000
+                    ),
+                    ReadPercent = reads.GetRequiredValue(session),
+                    SkipsPreload = skipPreload.GetValue(session),
+                    Seed = seed.GetRequiredValue(session),
+                    Threads = threads.GetValue(session),
+                    Pids = pids.GetValue(session) is { } list ? ParsePids(list) : [],
+                },
+                cancellationToken
+            );
         });
         return command;
     }
@@ -84,10 +144,15 @@ internal static class BenchCommand
             ThreadPool.SetMinThreads(threads, threads);
         }
 
-        List<Uri> reachable = await options.Endpoints.ToAsyncEnumerable().Where(IsReachableAsync).ToListAsync(cancellationToken);
+        List<Uri> reachable = await options
+            .Endpoints.ToAsyncEnumerable()
+            .Where(IsReachableAsync)
+            .ToListAsync(cancellationToken);
         if (reachable.Count == 0)
         {
-            session.Note($"bench: no endpoint accepts a connection ({string.Join(", ", options.Endpoints.Select(endpoint => endpoint.Authority))})");
+            session.Note(
+                $"bench: no endpoint accepts a connection ({string.Join(", ", options.Endpoints.Select(endpoint => endpoint.Authority))})"
+            );
             return ExitCode.Unavailable;
         }
 
@@ -100,11 +165,16 @@ internal static class BenchCommand
         options = options with { Endpoints = reachable };
         if (options.Target == BenchTarget.RaftStore && await session.WaitForLeaderAsync(cancellationToken) is null)
         {
-            session.Note("bench: there is no leader, so every request would be refused; kvctl status shows which nodes are down");
+            session.Note(
+                "bench: there is no leader, so every request would be refused; kvctl status shows which nodes are down"
+            );
             return ExitCode.Unavailable;
         }
 
-        string? version = options.Target == BenchTarget.RaftStore ? await VersionAsync(session, reachable[0], cancellationToken) : null;
+        string? version =
+            options.Target == BenchTarget.RaftStore
+                ? await VersionAsync(session, reachable[0], cancellationToken)
+                : null;
         var run = new BenchRun(options, session.Io.Error, cancellationToken);
         if (options.NeedsPreload && await run.PreloadAsync() is var preload && preload.Succeeded < options.Keys)
         {
@@ -149,12 +219,14 @@ internal static class BenchCommand
 
     private static IReadOnlyList<Uri> EndpointsOf(Session session, BenchTarget target)
     {
-        return session.HasExplicitEndpoints ? session.Endpoints : target switch
-        {
-            BenchTarget.Etcd => [new Uri("http://127.0.0.1:2379")],
-            BenchTarget.Null => [new Uri("http://127.0.0.1:7480")],
-            _ => session.Endpoints,
-        };
+        return session.HasExplicitEndpoints
+            ? session.Endpoints
+            : target switch
+            {
+                BenchTarget.Etcd => [new Uri("http://127.0.0.1:2379")],
+                BenchTarget.Null => [new Uri("http://127.0.0.1:7480")],
+                _ => session.Endpoints,
+            };
     }
 
     /// <summary>The server version for the report; null if the node does not report its version.</summary>
@@ -203,6 +275,7 @@ internal static class BenchCommand
     {
         List<int> pids = ParseNumbers("--pids", text, int.MaxValue);
         return pids.Find(pid => BenchRun.CpuTime(pid) is null) is > 0 and var missing
-            ? throw new UsageException($"--pids: there is no process {missing} on this machine") : pids;
+            ? throw new UsageException($"--pids: there is no process {missing} on this machine")
+            : pids;
     }
 }

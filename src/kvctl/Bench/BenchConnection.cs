@@ -7,7 +7,10 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>One connection to the server under test. A connection prefers its assigned endpoint, and fails over to the next reachable endpoint.</summary>
+/// <summary>
+/// One connection to the server under test. A connection prefers its assigned endpoint, and fails over to the next
+/// reachable endpoint.
+/// </summary>
 internal abstract class BenchConnection : IDisposable
 {
     /// <summary>The error label for a request that had no response yet when the benchmark ended.</summary>
@@ -19,11 +22,17 @@ internal abstract class BenchConnection : IDisposable
     private const int ClientsPerEtcdConnection = 20;
     private const int MaxEtcdConnections = 12;
 
-    /// <summary>The connect timeout, long enough for a busy node. Without a timeout, dropped packets would block a connect for two minutes.</summary>
+    /// <summary>
+    /// The connect timeout, long enough for a busy node. Without a timeout, dropped packets would block a connect for
+    /// two minutes.
+    /// </summary>
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Creates the connections of a run; each connects on first use. Every HTTP client has its own connection. About 20 gRPC clients share a
-    /// connection, as in etcd's own benchmark, and all endpoints get the same number of connections.</summary>
+    /// <summary>
+    /// Creates the connections of a run; each connects on first use. Every HTTP client has its own connection. About 20
+    /// gRPC clients share a connection, as in etcd's own benchmark, and all endpoints get the same number of
+    /// connections.
+    /// </summary>
     public static BenchConnection[] Create(BenchOptions options, int clients)
     {
         bool isEtcd = options.Target == BenchTarget.Etcd;
@@ -34,11 +43,18 @@ internal abstract class BenchConnection : IDisposable
 
         BenchConnection Open(int number)
         {
-            Uri[] order = [.. options.Endpoints.Skip(number % endpoints), .. options.Endpoints.Take(number % endpoints)];
+            Uri[] order =
+            [
+                .. options.Endpoints.Skip(number % endpoints),
+                .. options.Endpoints.Take(number % endpoints),
+            ];
             SocketsHttpHandler handler = DirectHandler.Create(options.Tls);
             handler.ConnectCallback = async (_, cancellationToken) =>
-                await TryConnectAsync(order, cancellationToken) ?? throw new SocketException((int)SocketError.ConnectionRefused);
-            return isEtcd ? new EtcdConnection(order[0], handler, options) : new HttpConnection(order[0], handler, options);
+                await TryConnectAsync(order, cancellationToken)
+                ?? throw new SocketException((int)SocketError.ConnectionRefused);
+            return isEtcd
+                ? new EtcdConnection(order[0], handler, options)
+                : new HttpConnection(order[0], handler, options);
         }
     }
 
@@ -71,7 +87,8 @@ internal abstract class BenchConnection : IDisposable
 
     public abstract void Dispose();
 
-    private sealed class HttpConnection(Uri endpoint, SocketsHttpHandler handler, BenchOptions options) : BenchConnection
+    private sealed class HttpConnection(Uri endpoint, SocketsHttpHandler handler, BenchOptions options)
+        : BenchConnection
     {
         /// <summary>How many bytes of an error response are searched for the outcome.</summary>
         private const int MaxErrorBytes = 1024;
@@ -98,18 +115,23 @@ internal abstract class BenchConnection : IDisposable
                 await response.Content.CopyToAsync(Stream.Null, cancellationToken);
                 return null;
             }
-            catch (HttpRequestException e) when (e.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.SecureConnectionError)
+            catch (HttpRequestException e)
+                when (e.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.SecureConnectionError)
             {
                 await Task.Delay(Backoff, CancellationToken.None);
                 return e.HttpRequestError == HttpRequestError.ConnectionError ? "cannot connect" : "TLS failed";
             }
-            catch (Exception e) when (e is HttpRequestException or SocketException or IOException or OperationCanceledException)
+            catch (Exception e)
+                when (e is HttpRequestException or SocketException or IOException or OperationCanceledException)
             {
                 return e switch
                 {
                     OperationCanceledException => NoResponse,
-                    HttpRequestException { HttpRequestError: HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded } =>
-                        "malformed response",
+                    HttpRequestException
+                    {
+                        HttpRequestError: HttpRequestError.InvalidResponse
+                            or HttpRequestError.ConfigurationLimitExceeded
+                    } => "malformed response",
                     _ => "connection closed",
                 };
             }
@@ -123,8 +145,10 @@ internal abstract class BenchConnection : IDisposable
             await using Stream body = await response.Content.ReadAsStreamAsync(cancellationToken);
             byte[] start = new byte[MaxErrorBytes];
             await body.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellationToken);
-            string outcome = start.AsSpan().IndexOf("\"outcome\":\"unknown\""u8) >= 0 ? " unknown"
-                : start.AsSpan().IndexOf("\"outcome\":\"not-applied\""u8) >= 0 ? " not-applied" : "";
+            string outcome =
+                start.AsSpan().IndexOf("\"outcome\":\"unknown\""u8) >= 0 ? " unknown"
+                : start.AsSpan().IndexOf("\"outcome\":\"not-applied\""u8) >= 0 ? " not-applied"
+                : "";
             return ((int)response.StatusCode).ToString() + outcome;
         }
     }
@@ -138,7 +162,14 @@ internal abstract class BenchConnection : IDisposable
         public EtcdConnection(Uri endpoint, SocketsHttpHandler handler, BenchOptions options)
         {
             _channel = GrpcChannel.ForAddress(
-                endpoint, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
+                endpoint,
+                new GrpcChannelOptions
+                {
+                    HttpHandler = handler,
+                    DisposeHttpClient = true,
+                    MaxReceiveMessageSize = null,
+                }
+            );
             _calls = _channel.CreateCallInvoker();
             _isStale = options.Workload == BenchWorkload.Stale;
         }
@@ -151,11 +182,21 @@ internal abstract class BenchConnection : IDisposable
             {
                 if (request.Value is { } value)
                 {
-                    await _calls.AsyncUnaryCall(EtcdMethods.Put, host: null, call, new PutRequest { Key = key, Value = value });
+                    await _calls.AsyncUnaryCall(
+                        EtcdMethods.Put,
+                        host: null,
+                        call,
+                        new PutRequest { Key = key, Value = value }
+                    );
                     return null;
                 }
 
-                RangeResponse found = await _calls.AsyncUnaryCall(EtcdMethods.Range, host: null, call, new RangeRequest { Key = key, Serializable = _isStale });
+                RangeResponse found = await _calls.AsyncUnaryCall(
+                    EtcdMethods.Range,
+                    host: null,
+                    call,
+                    new RangeRequest { Key = key, Serializable = _isStale }
+                );
                 return found.Kvs is { Count: > 0 } ? null : "no such key";
             }
             catch (RpcException e)

@@ -21,7 +21,10 @@ internal enum BenchTarget
     /// <summary>etcd's gRPC API.</summary>
     Etcd,
 
-    /// <summary>A no-op HTTP endpoint. Benchmarking the no-op endpoint measures the overhead of the load generator and the HTTP server.</summary>
+    /// <summary>
+    /// A no-op HTTP endpoint. Benchmarking the no-op endpoint measures the overhead of the load generator and the HTTP
+    /// server.
+    /// </summary>
     Null,
 }
 

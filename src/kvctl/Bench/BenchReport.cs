@@ -6,11 +6,25 @@ namespace RaftStore.Kvctl.Bench;
 /// <summary>Shows results: a table for people, one JSON document for scripts.</summary>
 internal static class BenchReport
 {
-    private static readonly (string Name, double Percent)[] Percentiles = [("p50", 50), ("p90", 90), ("p99", 99), ("p99.9", 99.9)];
+    private static readonly (string Name, double Percent)[] Percentiles =
+    [
+        ("p50", 50),
+        ("p90", 90),
+        ("p99", 99),
+        ("p99.9", 99.9),
+    ];
 
     public static void PrintTable(CommandIo io, BenchOptions options, IReadOnlyList<BenchResult> results)
     {
-        List<string> headings = ["clients", "ops/s", .. Percentiles.Select(percentile => percentile.Name + " ms"), "max ms", "errors", "generator µs/op"];
+        List<string> headings =
+        [
+            "clients",
+            "ops/s",
+            .. Percentiles.Select(percentile => percentile.Name + " ms"),
+            "max ms",
+            "errors",
+            "generator µs/op",
+        ];
         if (options.Pids.Count > 0)
         {
             headings.Add("servers µs/op");
@@ -21,7 +35,13 @@ internal static class BenchReport
             headings.AddRange(options.Pids.Select(pid => $"{pid} µs/op"));
         }
 
-        string[] optionalColumns = [.. options.Pids.Select(pid => $"{pid} µs/op"), "p99.9 ms", "p90 ms", "generator µs/op"];
+        string[] optionalColumns =
+        [
+            .. options.Pids.Select(pid => $"{pid} µs/op"),
+            "p99.9 ms",
+            "p90 ms",
+            "generator µs/op",
+        ];
         TablePrinter.Print(io, headings, results.Select(result => Cells(options, result)), optionalColumns);
     }
 
@@ -29,27 +49,52 @@ internal static class BenchReport
     public static IEnumerable<string> ErrorLines(IEnumerable<BenchResult> results) =>
         from result in results
         where result.Stats.Errors.Count > 0
-        select $"{TextFormat.Count(result.Clients, "client")}: " + string.Join(", ", result.Stats.Errors.Select(error => $"{error.Key} × {Text(error.Value)}"));
+        select $"{TextFormat.Count(result.Clients, "client")}: "
+            + string.Join(", ", result.Stats.Errors.Select(error => $"{error.Key} × {Text(error.Value)}"));
 
-    public static string ToJson(BenchOptions options, string? serverVersion, IReadOnlyList<BenchResult> results) => Json.Serialize(
-        new(Version, options.Target.ToString().ToLowerInvariant(), serverVersion, options.Workload.ToString().ToLowerInvariant(),
-            options.Endpoints.Select(endpoint => endpoint.Authority), options.Duration.TotalSeconds, options.Warmup.TotalSeconds,
-            options.ValueBytes, options.Keys, options.Workload == BenchWorkload.Mixed ? options.ReadPercent : null, options.Seed,
-            options.Threads ?? Environment.ProcessorCount, Machine(), results.Select(result => ToOutput(result, options.Workload == BenchWorkload.Mixed))),
-        BenchJson.Default.BenchOutput);
+    public static string ToJson(BenchOptions options, string? serverVersion, IReadOnlyList<BenchResult> results) =>
+        Json.Serialize(
+            new(
+                Version,
+                options.Target.ToString().ToLowerInvariant(),
+                serverVersion,
+                options.Workload.ToString().ToLowerInvariant(),
+                options.Endpoints.Select(endpoint => endpoint.Authority),
+                options.Duration.TotalSeconds,
+                options.Warmup.TotalSeconds,
+                options.ValueBytes,
+                options.Keys,
+                options.Workload == BenchWorkload.Mixed ? options.ReadPercent : null,
+                options.Seed,
+                options.Threads ?? Environment.ProcessorCount,
+                Machine(),
+                results.Select(result => ToOutput(result, options.Workload == BenchWorkload.Mixed))
+            ),
+            BenchJson.Default.BenchOutput
+        );
 
     private static string Version =>
-        typeof(BenchReport).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "unknown";
+        typeof(BenchReport).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion
+        ?? "unknown";
 
-    private static MachineOutput Machine() => new(
-        RuntimeInformation.OSDescription, RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant(), Environment.ProcessorCount, CpuModel(),
-        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, RuntimeInformation.FrameworkDescription);
+    private static MachineOutput Machine() =>
+        new(
+            RuntimeInformation.OSDescription,
+            RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant(),
+            Environment.ProcessorCount,
+            CpuModel(),
+            GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
+            RuntimeInformation.FrameworkDescription
+        );
 
     private static string? CpuModel()
     {
         try
         {
-            return File.ReadLines("/proc/cpuinfo").FirstOrDefault(line => line.StartsWith("model name"))?.Split(':', 2)[1].Trim();
+            return File.ReadLines("/proc/cpuinfo")
+                .FirstOrDefault(line => line.StartsWith("model name"))
+                ?.Split(':', 2)[1]
+                .Trim();
         }
         catch (IOException)
         {
@@ -57,14 +102,30 @@ internal static class BenchReport
         }
     }
 
-    private static RunOutput ToOutput(BenchResult result, bool isMixed) => new(
-        result.Clients, result.Stats.Operations, Math.Round(result.PerSecond, 1),
-        LatenciesMs(result.Latencies), isMixed ? LatenciesMs(result.Stats.Reads) : null, isMixed ? LatenciesMs(result.Stats.Writes) : null,
-        result.Stats.Errors, Round(result.PerOperation(result.GeneratorCpu)), Round(result.ServerPerOperation),
-        result.ServerCpu.Select(process => new ProcessOutput(process.Pid, Round(process.Used?.TotalSeconds), Round(result.PerOperation(process.Used)))));
+    private static RunOutput ToOutput(BenchResult result, bool isMixed) =>
+        new(
+            result.Clients,
+            result.Stats.Operations,
+            Math.Round(result.PerSecond, 1),
+            LatenciesMs(result.Latencies),
+            isMixed ? LatenciesMs(result.Stats.Reads) : null,
+            isMixed ? LatenciesMs(result.Stats.Writes) : null,
+            result.Stats.Errors,
+            Round(result.PerOperation(result.GeneratorCpu)),
+            Round(result.ServerPerOperation),
+            result.ServerCpu.Select(process => new ProcessOutput(
+                process.Pid,
+                Round(process.Used?.TotalSeconds),
+                Round(result.PerOperation(process.Used))
+            ))
+        );
 
     private static OrderedDictionary<string, double> LatenciesMs(LatencyHistogram latencies) =>
-        new(Percentiles.Select(percentile => KeyValuePair.Create(percentile.Name, Milliseconds(latencies.Percentile(percentile.Percent)))))
+        new(
+            Percentiles.Select(percentile =>
+                KeyValuePair.Create(percentile.Name, Milliseconds(latencies.Percentile(percentile.Percent)))
+            )
+        )
         {
             ["max"] = Milliseconds(latencies.Max),
         };

@@ -30,14 +30,27 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         }
     }
 
-    /// <summary>Writes the keys that will be read, and retries each write until it is acknowledged. Gives up after many failures.</summary>
+    /// <summary>
+    /// Writes the keys that will be read, and retries each write until it is acknowledged. Gives up after many
+    /// failures.
+    /// </summary>
     public async Task<BenchStats> PreloadAsync()
     {
         var stats = new BenchStats(from: 0, until: long.MaxValue);
         using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         int count = (int)Math.Min(PreloadClients, options.Keys);
         var keys = new KeyNumberAllocator(0, options.Keys);
-        Task clients = RunClientsAsync(options with { Workload = BenchWorkload.Put }, count, keys, stats, until: long.MaxValue, abort.Token);
+        Task clients = RunClientsAsync(
+            options with
+            {
+                Workload = BenchWorkload.Put,
+            },
+            count,
+            keys,
+            stats,
+            until: long.MaxValue,
+            abort.Token
+        );
         while (await Task.WhenAny(clients, Task.Delay(ProgressPeriod, CancellationToken.None)) != clients)
         {
             progress.WriteLine($"preload: {stats.Succeeded} of {options.Keys} keys");
@@ -50,7 +63,9 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         await clients;
         cancellationToken.ThrowIfCancellationRequested();
         string errors = string.Join(", ", stats.Errors.Select(error => $"{error.Key} × {error.Value}"));
-        progress.WriteLine($"preload: {stats.Succeeded} of {options.Keys} keys written{(errors.Length > 0 ? "; " + errors : "")}");
+        progress.WriteLine(
+            $"preload: {stats.Succeeded} of {options.Keys} keys written{(errors.Length > 0 ? "; " + errors : "")}"
+        );
         return stats;
     }
 
@@ -62,7 +77,14 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         var stats = new BenchStats(from, until);
         using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         abort.CancelAfter(options.Warmup + options.Duration + GracePeriod);
-        Task clients = RunClientsAsync(options, count, options.Keys == 0 ? KeyNumberAllocator.Unused() : null, stats, until, abort.Token);
+        Task clients = RunClientsAsync(
+            options,
+            count,
+            options.Keys == 0 ? KeyNumberAllocator.Unused() : null,
+            stats,
+            until,
+            abort.Token
+        );
 
         await ShowProgressAsync(from, stats, count, "warm-up");
         (TimeSpan?[] serversBefore, TimeSpan generatorBefore) = SampleCpu();
@@ -75,19 +97,32 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
 
         await clients;
         cancellationToken.ThrowIfCancellationRequested();
-        (int Pid, TimeSpan? Used)[] servers = [.. options.Pids.Select((pid, i) => (pid, serversAfter[i] - serversBefore[i]))];
+        (int Pid, TimeSpan? Used)[] servers =
+        [
+            .. options.Pids.Select((pid, i) => (pid, serversAfter[i] - serversBefore[i])),
+        ];
         return new BenchResult(count, options.Duration, stats, servers, generatorAfter - generatorBefore);
     }
 
     /// <param name="until">The <see cref="Stopwatch"/> time after which no request is sent.</param>
     /// <param name="abort">Also cancels outstanding requests.</param>
     private static async Task RunClientsAsync(
-        BenchOptions options, int count, KeyNumberAllocator? sequence, BenchStats stats, long until, CancellationToken abort)
+        BenchOptions options,
+        int count,
+        KeyNumberAllocator? sequence,
+        BenchStats stats,
+        long until,
+        CancellationToken abort
+    )
     {
         BenchConnection[] connections = BenchConnection.Create(options, count);
         try
         {
-            await Task.WhenAll(Enumerable.Range(0, count).Select(client => Task.Run(() => RunClientAsync(client), CancellationToken.None)));
+            await Task.WhenAll(
+                Enumerable
+                    .Range(0, count)
+                    .Select(client => Task.Run(() => RunClientAsync(client), CancellationToken.None))
+            );
         }
         finally
         {
@@ -97,7 +132,12 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         async Task RunClientAsync(int client)
         {
             var source = new RequestGenerator(options, client, sequence);
-            while (!abort.IsCancellationRequested && source.Next() is { } request && Stopwatch.GetTimestamp() is var began && began < until)
+            while (
+                !abort.IsCancellationRequested
+                && source.Next() is { } request
+                && Stopwatch.GetTimestamp() is var began
+                && began < until
+            )
             {
                 string? error = await connections[client % connections.Length].SendAsync(request, abort);
                 stats.Record(isWrite: request.Value is not null, began, error);
@@ -109,20 +149,28 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         }
     }
 
-    private (TimeSpan?[] Servers, TimeSpan Generator) SampleCpu() => ([.. options.Pids.Select(CpuTime)], Environment.CpuUsage.TotalTime);
+    private (TimeSpan?[] Servers, TimeSpan Generator) SampleCpu() =>
+        ([.. options.Pids.Select(CpuTime)], Environment.CpuUsage.TotalTime);
 
-    /// <summary>Prints the rate every second. Stops at the given <see cref="Stopwatch"/> timestamp, or when the user interrupts the run.</summary>
+    /// <summary>
+    /// Prints the rate every second. Stops at the given <see cref="Stopwatch"/> timestamp, or when the user interrupts
+    /// the run.
+    /// </summary>
     private async Task ShowProgressAsync(long until, BenchStats stats, int clients, string phase)
     {
         while (!cancellationToken.IsCancellationRequested && Stopwatch.GetTimestamp() is var began && began < until)
         {
             long succeeded = stats.Succeeded;
-            double delayMs = Math.Min(Stopwatch.GetElapsedTime(began, until).TotalMilliseconds, ProgressPeriod.TotalMilliseconds);
-            await Task.Delay((int)Math.Ceiling(delayMs), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            double delayMs = Math.Min(
+                Stopwatch.GetElapsedTime(began, until).TotalMilliseconds,
+                ProgressPeriod.TotalMilliseconds
+            );
+            await Task.Delay((int)Math.Ceiling(delayMs), cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (Stopwatch.GetElapsedTime(began) is var elapsed && elapsed > ProgressPeriod / 2)
             {
                 double rate = (stats.Succeeded - succeeded) / elapsed.TotalSeconds;
-                progress.WriteLine($"{clients,5} clients  {phase}  {rate,9:0} ops/s  {stats.Failed} errors");
+                progress.WriteLine($"{clients, 5} clients  {phase}  {rate, 9:0} ops/s  {stats.Failed} errors");
             }
         }
     }

@@ -2,9 +2,13 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Counts the responses of a benchmark run. The measurement lasts from the <see cref="Stopwatch"/> timestamp <paramref name="from"/> to the timestamp
-/// <paramref name="until"/>.</summary>
-/// <remarks>Recording is thread-safe. While clients run, read only <see cref="Succeeded"/> and <see cref="Failed"/>.</remarks>
+/// <summary>
+/// Counts the responses of a benchmark run. The measurement lasts from the <see cref="Stopwatch"/> timestamp
+/// <paramref name="from"/> to the timestamp <paramref name="until"/>.
+/// </summary>
+/// <remarks>
+/// Recording is thread-safe. While clients run, read only <see cref="Succeeded"/> and <see cref="Failed"/>.
+/// </remarks>
 internal sealed class BenchStats(long from, long until)
 {
     private readonly Lock _gate = new();
@@ -23,14 +27,18 @@ internal sealed class BenchStats(long from, long until)
     /// <summary>Latencies of successful writes that began during the measurement.</summary>
     public LatencyHistogram Writes { get; } = new();
 
-    /// <summary>Successful requests that ended during the measurement. The throughput is computed from the number of successful requests.</summary>
+    /// <summary>
+    /// Successful requests that ended during the measurement. The throughput is computed from the number of successful
+    /// requests.
+    /// </summary>
     public long Operations { get; private set; }
 
     /// <summary>Failed requests that began during the measurement, by label.</summary>
     public SortedDictionary<string, long> Errors { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Whether a request failed because the user is not authenticated or lacks a permission.</summary>
-    public bool IsDenied => Errors.Keys.Any(label => label.Split(' ')[0] is "401" or "403" or "Unauthenticated" or "PermissionDenied");
+    public bool IsDenied =>
+        Errors.Keys.Any(label => label.Split(' ')[0] is "401" or "403" or "Unauthenticated" or "PermissionDenied");
 
     /// <summary>Records a request that has just ended.</summary>
     /// <param name="began">When the request was sent.</param>
@@ -65,9 +73,17 @@ internal sealed class BenchStats(long from, long until)
 
 /// <summary>The result of one run.</summary>
 /// <param name="Measured">How long the measurement took.</param>
-/// <param name="ServerCpu">The CPU time that each server process used; null for a process that did not run the whole time.</param>
+/// <param name="ServerCpu">
+/// The CPU time that each server process used; null for a process that did not run the whole time.
+/// </param>
 /// <param name="GeneratorCpu">The CPU time that this process used.</param>
-internal sealed record BenchResult(int Clients, TimeSpan Measured, BenchStats Stats, IReadOnlyList<(int Pid, TimeSpan? Used)> ServerCpu, TimeSpan GeneratorCpu)
+internal sealed record BenchResult(
+    int Clients,
+    TimeSpan Measured,
+    BenchStats Stats,
+    IReadOnlyList<(int Pid, TimeSpan? Used)> ServerCpu,
+    TimeSpan GeneratorCpu
+)
 {
     public double PerSecond => Stats.Operations / Measured.TotalSeconds;
 
@@ -89,7 +105,9 @@ internal sealed record BenchResult(int Clients, TimeSpan Measured, BenchStats St
     public double? PerOperation(TimeSpan? used) =>
         used is { } time && Stats.Operations > 0 ? time.TotalMicroseconds / Stats.Operations : null;
 
-    /// <summary>CPU microseconds of all server processes per operation; null if the CPU time of any server process is unknown.</summary>
+    /// <summary>
+    /// CPU microseconds of all server processes per operation; null if the CPU time of any server process is unknown.
+    /// </summary>
     public double? ServerPerOperation =>
         ServerCpu.Count > 0 && ServerCpu.All(process => process.Used is not null)
             ? PerOperation(ServerCpu.Aggregate(TimeSpan.Zero, (sum, process) => sum + process.Used!.Value))

@@ -2,14 +2,18 @@ using System.Numerics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Counts latencies in logarithmic buckets. A percentile is at most 1/128 (0.8 %) too high. The histogram takes 37 KiB.</summary>
+/// <summary>
+/// Counts latencies in logarithmic buckets. A percentile is at most 1/128 (0.8 %) too high. The histogram takes 37 KiB.
+/// </summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class LatencyHistogram
 {
     private const int SubBucketBits = 7;
     private const int SubBuckets = 1 << SubBucketBits;
 
-    /// <summary>2^42 ns is 73 minutes, longer than any request may take. Longer latencies are clamped to 2^42 ns.</summary>
+    /// <summary>
+    /// 2^42 ns is 73 minutes, longer than any request may take. Longer latencies are clamped to 2^42 ns.
+    /// </summary>
     private const int MaxValueBits = 42;
 
     private readonly long[] _counts = new long[(MaxValueBits - SubBucketBits + 1) * SubBuckets];

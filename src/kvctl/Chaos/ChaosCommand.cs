@@ -5,13 +5,17 @@ using RaftStore.Node;
 
 namespace RaftStore.Kvctl.Chaos;
 
-/// <summary><c>kvctl chaos</c>: injects faults into nodes that run with <c>--enable-fault-injection</c>, and heals those faults.</summary>
+/// <summary>
+/// <c>kvctl chaos</c>: injects faults into nodes that run with <c>--enable-fault-injection</c>, and heals those faults.
+/// </summary>
 internal static class ChaosCommand
 {
     public static Command Create() =>
-        new("chaos",
+        new(
+            "chaos",
             "Injects network, disk and clock faults. The nodes must run with --enable-fault-injection, as scripts/cluster.sh starts them. A fault lasts until "
-            + "chaos heal or a restart of the node.")
+                + "chaos heal or a restart of the node."
+        )
         {
             CreatePartition(),
             CreateIsolate(),
@@ -29,7 +33,7 @@ internal static class ChaosCommand
         var groups = new Argument<string[]>("GROUP")
         {
             Description = "Nodes separated by commas, such as 1,2. A node in no group still reaches every other.",
-            Arity = new ArgumentArity(2, 16)
+            Arity = new ArgumentArity(2, 16),
         };
         var command = new Command("partition", "Partitions the network between groups of nodes.") { groups };
         SetAction(command, (session, nodes, plan) =>
@@ -43,7 +47,8 @@ internal static class ChaosCommand
             }
 
             plan.Partition(parts);
-            return string.Join(" | ", parts.Select(part => string.Join(", ", part.Select(node => node.Name)))) + " are cut from each other";
+            return string.Join(" | ", parts.Select(part => string.Join(", ", part.Select(node => node.Name))))
+                + " are cut from each other";
         });
         return command;
     }
@@ -56,7 +61,10 @@ internal static class ChaosCommand
         {
             ChaosNode one = nodes.Find(node.GetValue(session));
             RequireOthers(nodes, "there is nothing to cut it from");
-            plan.Partition([[one], [.. nodes.Except(one)]]);
+            plan.Partition([
+                [one],
+                [.. nodes.Except(one)],
+            ]);
             return $"{one.Name} is cut from all others";
         });
         return command;
@@ -72,10 +80,15 @@ internal static class ChaosCommand
             ILookup<bool, ChaosNode> isInside = nodes.All.ToLookup(node => node.Zone == name);
             if (isInside.Count < 2)
             {
-                throw new UsageException($"{(isInside.Contains(true) ? "every" : "no")} node is in zone '{name}'; kvctl status shows the zones");
+                throw new UsageException(
+                    $"{(isInside.Contains(true) ? "every" : "no")} node is in zone '{name}'; kvctl status shows the zones"
+                );
             }
 
-            plan.Partition([[.. isInside[true]], [.. isInside[false]]]);
+            plan.Partition([
+                [.. isInside[true]],
+                [.. isInside[false]],
+            ]);
             return $"zone {name} ({Names(isInside[true])}) is cut from all others";
         });
         return command;
@@ -85,7 +98,11 @@ internal static class ChaosCommand
     {
         var from = new TextArgument("FROM", ChaosNodes.Help);
         var to = new TextArgument("TO", ChaosNodes.Help);
-        var command = new Command("oneway", "Drops messages from one node to another, but not in the other direction.") { from, to };
+        var command = new Command("oneway", "Drops messages from one node to another, but not in the other direction.")
+        {
+            from,
+            to,
+        };
         SetAction(command, (session, nodes, plan) =>
         {
             ChaosNode[] pair = [.. nodes.FindAll([from.GetValue(session), to.GetValue(session)])];
@@ -106,18 +123,29 @@ internal static class ChaosCommand
         Argument<string[]> senders = Nodes("The nodes whose messages are delayed. Default: all.");
         var command = new Command("delay", "Delays the messages that nodes send.") { delay, senders };
         int DelayMs(Session session) => Milliseconds(delay.GetValue(session), ChaosPlan.MaxDelay, "60s");
-        SetAction(command, session => DelayMs(session), (session, nodes, plan) =>
-        {
-            int delayMs = DelayMs(session);
-            RequireOthers(nodes, "it sends messages to nobody");
-            IReadOnlyList<ChaosNode> slow = Chosen(nodes, session.Parsed.GetValue(senders));
-            foreach (ChaosNode sender in slow)
+        SetAction(
+            command,
+            session => DelayMs(session),
+            (session, nodes, plan) =>
             {
-                plan.Add(sender, new FaultChange { To = [.. nodes.Except(sender).Select(other => other.Name)], DelayMs = delayMs });
-            }
+                int delayMs = DelayMs(session);
+                RequireOthers(nodes, "it sends messages to nobody");
+                IReadOnlyList<ChaosNode> slow = Chosen(nodes, session.Parsed.GetValue(senders));
+                foreach (ChaosNode sender in slow)
+                {
+                    plan.Add(
+                        sender,
+                        new FaultChange
+                        {
+                            To = [.. nodes.Except(sender).Select(other => other.Name)],
+                            DelayMs = delayMs,
+                        }
+                    );
+                }
 
-            return $"messages from {Names(slow)} are delayed by {delayMs} ms";
-        });
+                return $"messages from {Names(slow)} are delayed by {delayMs} ms";
+            }
+        );
         return command;
     }
 
@@ -127,17 +155,21 @@ internal static class ChaosCommand
         var stall = new Argument<string>("DURATION")
         {
             Description = "How long to delay each write to its log, such as 3s; at most 10m.",
-            DefaultValueFactory = _ => "3s"
+            DefaultValueFactory = _ => "3s",
         };
         var command = new Command("stall", "Makes a node's disk hang: each write to its log waits.") { node, stall };
         int StallMs(Session session) => Milliseconds(session.Parsed.GetValue(stall)!, ChaosPlan.MaxLogStall, "10m");
-        SetAction(command, session => StallMs(session), (session, nodes, plan) =>
-        {
-            ChaosNode one = nodes.Find(node.GetValue(session));
-            int stallMs = StallMs(session);
-            plan.Add(one, new FaultChange { StallLogMs = stallMs });
-            return $"each write to the log of {one.Name} waits {stallMs} ms";
-        });
+        SetAction(
+            command,
+            session => StallMs(session),
+            (session, nodes, plan) =>
+            {
+                ChaosNode one = nodes.Find(node.GetValue(session));
+                int stallMs = StallMs(session);
+                plan.Add(one, new FaultChange { StallLogMs = stallMs });
+                return $"each write to the log of {one.Name} waits {stallMs} ms";
+            }
+        );
         return command;
     }
 
@@ -147,13 +179,17 @@ internal static class ChaosCommand
         var factor = new TextArgument("FACTOR", "The speed of its clock, from 0.1 to 10. 1 is normal.");
         var command = new Command("skew", "Makes a node's clock fast or slow.") { node, factor };
         double ClockFactor(Session session) => Factor(factor.GetValue(session));
-        SetAction(command, session => ClockFactor(session), (session, nodes, plan) =>
-        {
-            ChaosNode one = nodes.Find(node.GetValue(session));
-            double times = ClockFactor(session);
-            plan.Add(one, new FaultChange { TickFactor = times });
-            return $"the clock of {one.Name} runs at {times} times normal speed";
-        });
+        SetAction(
+            command,
+            session => ClockFactor(session),
+            (session, nodes, plan) =>
+            {
+                ChaosNode one = nodes.Find(node.GetValue(session));
+                double times = ClockFactor(session);
+                plan.Add(one, new FaultChange { TickFactor = times });
+                return $"the clock of {one.Name} runs at {times} times normal speed";
+            }
+        );
         return command;
     }
 
@@ -166,7 +202,10 @@ internal static class ChaosCommand
             ChaosNodes all = await ChaosNodes.FindAsync(session, cancellationToken);
             IReadOnlyList<ChaosNode> chosen = Chosen(all, session.Parsed.GetValue(nodes));
             string?[] problems = await Task.WhenAll(
-                chosen.Select(node => node.TryAsync(address => session.Client.Faults.HealAsync(address, cancellationToken))));
+                chosen.Select(node =>
+                    node.TryAsync(address => session.Client.Faults.HealAsync(address, cancellationToken))
+                )
+            );
             foreach ((ChaosNode node, string? problem) in chosen.Zip(problems).Where(done => done.Second is not null))
             {
                 session.Note($"{node.Name} may still have faults: {problem}");
@@ -189,9 +228,11 @@ internal static class ChaosCommand
         SetAction(command, _ => { }, build);
 
     /// <param name="validate">Validates the arguments before any request is sent.</param>
-    private static void SetAction(Command command, Action<Session> validate, Func<Session, ChaosNodes, ChaosPlan,
-        string> build) =>
-        command.SetAction(isWrite: false, async (session, cancellationToken) =>
+    private static void SetAction(
+        Command command,
+        Action<Session> validate,
+        Func<Session, ChaosNodes, ChaosPlan, string> build
+    ) => command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             validate(session);
             ChaosNodes nodes = await ChaosNodes.FindAsync(session, cancellationToken);
@@ -205,7 +246,11 @@ internal static class ChaosCommand
 
             if (failures.Count > 0)
             {
-                session.Note(isAnyDone ? "the other faults are in place; see kvctl chaos status, end them with kvctl chaos heal" : "nothing was changed");
+                session.Note(
+                    isAnyDone
+                        ? "the other faults are in place; see kvctl chaos status, end them with kvctl chaos heal"
+                        : "nothing was changed"
+                );
                 return ExitCode.Unavailable;
             }
 
@@ -216,24 +261,33 @@ internal static class ChaosCommand
     private static void Print(Session session, string text) =>
         session.Print((session.IsJson ? Json.Write(json => json.WriteString("done", text)) : text) + "\n");
 
-    private static Argument<string[]> Nodes(string description) => new("NODE") { Description = description, Arity = ArgumentArity.ZeroOrMore };
+    private static Argument<string[]> Nodes(string description) =>
+        new("NODE") { Description = description, Arity = ArgumentArity.ZeroOrMore };
 
-    private static IReadOnlyList<ChaosNode> Chosen(ChaosNodes nodes, string[]? words) => words is { Length: > 0 } ? nodes.FindAll(words) : nodes.All;
+    private static IReadOnlyList<ChaosNode> Chosen(ChaosNodes nodes, string[]? words) =>
+        words is { Length: > 0 } ? nodes.FindAll(words) : nodes.All;
 
     private static string Names(IEnumerable<ChaosNode> nodes) => string.Join(", ", nodes.Select(node => node.Name));
 
     private static int Milliseconds(string text, TimeSpan max, string maxText)
     {
         TimeSpan time = Durations.Parse("DURATION", text);
-        return time <= max ? (int)time.TotalMilliseconds : throw new UsageException($"DURATION '{text}' is not between 1ms and {maxText}");
+        return time <= max
+            ? (int)time.TotalMilliseconds
+            : throw new UsageException($"DURATION '{text}' is not between 1ms and {maxText}");
     }
 
     private static double Factor(string text) =>
-        double.TryParse(text, NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out double factor)
-            && factor is >= NodeClock.MinFactor and <= NodeClock.MaxFactor
+        double.TryParse(
+            text,
+            NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint,
+            CultureInfo.InvariantCulture,
+            out double factor
+        ) && factor is >= NodeClock.MinFactor and <= NodeClock.MaxFactor
             ? factor
             : throw new UsageException(
-                $"FACTOR '{text}' is not a number between {NodeClock.MinFactor} and {NodeClock.MaxFactor}");
+                $"FACTOR '{text}' is not a number between {NodeClock.MinFactor} and {NodeClock.MaxFactor}"
+            );
 
     private static void RequireOthers(ChaosNodes nodes, string consequence)
     {

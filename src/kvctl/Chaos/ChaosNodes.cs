@@ -32,7 +32,9 @@ internal sealed record ChaosNode(string Name, string Id, Uri? Address, string? Z
     }
 }
 
-/// <summary>The nodes of a cluster, and the words that name them in <c>kvctl chaos</c> and <c>kvctl cluster</c>.</summary>
+/// <summary>
+/// The nodes of a cluster, and the words that name them in <c>kvctl chaos</c> and <c>kvctl cluster</c>.
+/// </summary>
 internal sealed class ChaosNodes
 {
     public const string Leader = "leader";
@@ -52,34 +54,59 @@ internal sealed class ChaosNodes
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (view.Cluster is null)
         {
-            // No node returned the members. Request the member list again, so that the client throws an exception that explains the failure.
+            // No node returned the members. Request the member list again, so that the client throws an exception that
+            // explains the failure.
             await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
         }
 
-        ChaosNodes nodes = Of(view.Rows.Where(row => row is { Name: not null, Member: not null })
-            .Select(row => new ChaosNode(row.Name!, row.Member!.Id, row.Endpoint, row.Member.Zone)));
+        ChaosNodes nodes = Of(
+            view.Rows.Where(row => row is { Name: not null, Member: not null })
+                .Select(row => new ChaosNode(row.Name!, row.Member!.Id, row.Endpoint, row.Member.Zone))
+        );
         bool namesLeader = Split(session.Parsed.Tokens.Select(token => token.Value)).Contains(Leader);
         if (namesLeader && !await nodes.WaitForLeaderAsync(session.Tls, session.Timeout, cancellationToken))
         {
-            throw new RaftStoreException(RaftStoreErrorCode.NoLeader, WriteOutcome.NotApplied, "No node reports a leader; see kvctl status.");
+            throw new RaftStoreException(
+                RaftStoreErrorCode.NoLeader,
+                WriteOutcome.NotApplied,
+                "No node reports a leader; see kvctl status."
+            );
         }
 
         return nodes;
     }
 
-    public static ChaosNodes Of(IEnumerable<ChaosNode> nodes) => new([.. nodes.OrderBy(node => node.Name, StringComparer.Ordinal)]);
+    public static ChaosNodes Of(IEnumerable<ChaosNode> nodes) =>
+        new([.. nodes.OrderBy(node => node.Name, StringComparer.Ordinal)]);
 
     /// <summary>Learns which node leads. Returns false if none does within the timeout.</summary>
-    /// <remarks>For a while, followers still report a dead leader, and an isolated leader still reports itself. So the node must confirm a read.</remarks>
-    public async Task<bool> WaitForLeaderAsync(SslClientAuthenticationOptions? tls, TimeSpan timeout, CancellationToken cancellationToken)
+    /// <remarks>
+    /// For a while, followers still report a dead leader, and an isolated leader still reports itself. So the node must
+    /// confirm a read.
+    /// </remarks>
+    public async Task<bool> WaitForLeaderAsync(
+        SslClientAuthenticationOptions? tls,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         using var probe = new NodeProbe(tls, cancellationToken);
-        for (var waited = Stopwatch.StartNew(); waited.Elapsed < timeout; await Task.Delay(NodeProbe.Interval, cancellationToken))
+        for (
+            var waited = Stopwatch.StartNew();
+            waited.Elapsed < timeout;
+            await Task.Delay(NodeProbe.Interval, cancellationToken)
+        )
         {
             foreach (ChaosNode node in All.Where(node => node.Address is not null))
             {
-                using HttpResponseMessage? response = await probe.GetAsync(new Uri(node.Address!, "/readyz/linearizable_read"));
-                if (response is { IsSuccessStatusCode: true } && response.Headers.TryGetValues("RaftStore-Leader", out var names) && names.Contains(node.Name))
+                using HttpResponseMessage? response = await probe.GetAsync(
+                    new Uri(node.Address!, "/readyz/linearizable_read")
+                );
+                if (
+                    response is { IsSuccessStatusCode: true }
+                    && response.Headers.TryGetValues("RaftStore-Leader", out var names)
+                    && names.Contains(node.Name)
+                )
                 {
                     _leader = node;
                     return true;
@@ -90,7 +117,10 @@ internal sealed class ChaosNodes
         return false;
     }
 
-    /// <summary>Finds a node by its name, its number or its id. After <see cref="WaitForLeaderAsync"/>, the word <see cref="Leader"/> works too.</summary>
+    /// <summary>
+    /// Finds a node by its name, its number or its id. After <see cref="WaitForLeaderAsync"/>, the word
+    /// <see cref="Leader"/> works too.
+    /// </summary>
     /// <exception cref="UsageException">The node does not exist.</exception>
     public ChaosNode Find(string word) =>
         All.FirstOrDefault(node => node.Name == word)
@@ -119,10 +149,15 @@ internal sealed class ChaosNodes
     }
 
     private static IEnumerable<string> Split(IEnumerable<string> words) =>
-        words.SelectMany(word => word.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries));
+        words.SelectMany(word =>
+            word.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+        );
 
-    /// <summary>Adds the id if the name is ambiguous: during a replacement, the old and the new member can have the same name.</summary>
-    private string Describe(ChaosNode node) => All.Count(other => other.Name == node.Name) > 1 ? $"{node.Name} (id {node.Id})" : node.Name;
+    /// <summary>
+    /// Adds the id if the name is ambiguous: during a replacement, the old and the new member can have the same name.
+    /// </summary>
+    private string Describe(ChaosNode node) =>
+        All.Count(other => other.Name == node.Name) > 1 ? $"{node.Name} (id {node.Id})" : node.Name;
 
     /// <summary>All nodes except the given node.</summary>
     public IEnumerable<ChaosNode> Except(ChaosNode node) => All.Where(other => other != node);

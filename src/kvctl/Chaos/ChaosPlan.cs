@@ -11,11 +11,16 @@ internal sealed class ChaosPlan
     /// <summary>The maximum log write delay that can be injected (docs/http-api.md).</summary>
     public static readonly TimeSpan MaxLogStall = TimeSpan.FromMinutes(10);
 
-    private readonly SortedDictionary<string, (ChaosNode Node, List<string> To, List<string> From)> _drops = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, (ChaosNode Node, List<string> To, List<string> From)> _drops = new(
+        StringComparer.Ordinal
+    );
     private readonly List<(ChaosNode From, ChaosNode To)> _cuts = [];
     private readonly List<(ChaosNode Node, FaultChange Change)> _nodeFaults = [];
 
-    /// <summary>Drops messages from one node to another. The fault is set on both nodes, so it works even if only one of them accepts the request.</summary>
+    /// <summary>
+    /// Drops messages from one node to another. The fault is set on both nodes, so it works even if only one of them
+    /// accepts the request.
+    /// </summary>
     public void Cut(ChaosNode from, ChaosNode to)
     {
         _cuts.Add((from, to));
@@ -46,24 +51,54 @@ internal sealed class ChaosPlan
 
     /// <summary>Injects all faults, on all nodes at the same time.</summary>
     /// <returns>An error message for each failure, and a flag that is true if any fault was injected.</returns>
-    public async Task<(IReadOnlyList<string> Failures, bool IsAnyDone)> ApplyAsync(RaftStoreClient client, CancellationToken cancellationToken)
+    public async Task<(IReadOnlyList<string> Failures, bool IsAnyDone)> ApplyAsync(
+        RaftStoreClient client,
+        CancellationToken cancellationToken
+    )
     {
         List<(ChaosNode Node, FaultChange Change)> requests =
         [
-            .. _drops.Values.Select(drops => (drops.Node, new FaultChange { To = drops.To, From = drops.From, Drop = true })),
+            .. _drops.Values.Select(drops =>
+                (
+                    drops.Node,
+                    new FaultChange
+                    {
+                        To = drops.To,
+                        From = drops.From,
+                        Drop = true,
+                    }
+                )
+            ),
             .. _nodeFaults,
         ];
         string?[] problems = await Task.WhenAll(
-            requests.Select(request => request.Node.TryAsync(address => client.Faults.ChangeAsync(address, request.Change, cancellationToken))));
-        var errors = requests.Zip(problems).Where(done => done.Second is not null).ToDictionary(done => done.First.Node, done => done.Second!);
-        (ChaosNode From, ChaosNode To)[] open = [.. _cuts.Where(cut => errors.ContainsKey(cut.From) && errors.ContainsKey(cut.To))];
-        IEnumerable<ChaosNode> failed =
-            _nodeFaults.Select(request => request.Node).Where(errors.ContainsKey).Concat(open.SelectMany(cut => new[] { cut.From, cut.To }));
+            requests.Select(request =>
+                request.Node.TryAsync(address => client.Faults.ChangeAsync(address, request.Change, cancellationToken))
+            )
+        );
+        var errors = requests
+            .Zip(problems)
+            .Where(done => done.Second is not null)
+            .ToDictionary(done => done.First.Node, done => done.Second!);
+        (ChaosNode From, ChaosNode To)[] open =
+        [
+            .. _cuts.Where(cut => errors.ContainsKey(cut.From) && errors.ContainsKey(cut.To)),
+        ];
+        IEnumerable<ChaosNode> failed = _nodeFaults
+            .Select(request => request.Node)
+            .Where(errors.ContainsKey)
+            .Concat(open.SelectMany(cut => new[] { cut.From, cut.To }));
         bool isAnyDone = problems.Any(problem => problem is null);
-        return ([
-            .. failed.Distinct().GroupBy(node => errors[node], node => node.Name).Select(group => $"{string.Join(", ", group)}: {group.Key}"),
-            .. isAnyDone ? open.Select(cut => $"messages from {cut.From.Name} to {cut.To.Name} are not cut") : [],
-        ], isAnyDone);
+        return (
+            [
+                .. failed
+                    .Distinct()
+                    .GroupBy(node => errors[node], node => node.Name)
+                    .Select(group => $"{string.Join(", ", group)}: {group.Key}"),
+                .. isAnyDone ? open.Select(cut => $"messages from {cut.From.Name} to {cut.To.Name} are not cut") : [],
+            ],
+            isAnyDone
+        );
     }
 
     private (ChaosNode Node, List<string> To, List<string> From) Of(ChaosNode node)

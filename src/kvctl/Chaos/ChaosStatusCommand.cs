@@ -15,29 +15,38 @@ internal static class ChaosStatusCommand
         {
             ChaosNodes nodes = await ChaosNodes.FindAsync(session, cancellationToken);
             (ChaosNode Node, NodeFaults? Faults, string Problem)[] rows = await Task.WhenAll(
-                nodes.All.Select(node => GetFaultsAsync(session, node, cancellationToken)));
+                nodes.All.Select(node => GetFaultsAsync(session, node, cancellationToken))
+            );
             if (session.IsJson)
             {
-                session.Print(Json.Write(json =>
-                {
-                    json.WriteStartObject("nodes");
-                    foreach ((ChaosNode node, NodeFaults? faults, string problem) in rows)
+                session.Print(
+                    Json.Write(json =>
                     {
-                        json.WriteString(node.Name, faults is null ? problem : Describe(faults));
-                    }
+                        json.WriteStartObject("nodes");
+                        foreach ((ChaosNode node, NodeFaults? faults, string problem) in rows)
+                        {
+                            json.WriteString(node.Name, faults is null ? problem : Describe(faults));
+                        }
 
-                    json.WriteEndObject();
-                }) + "\n");
+                        json.WriteEndObject();
+                    }) + "\n"
+                );
             }
             else
             {
-                TablePrinter.Print(session.Io, ["node", "faults", "lost", "late"], rows.Select(row => new[]
-                {
-                    row.Node.Name,
-                    row.Faults is null ? row.Problem : Describe(row.Faults),
-                    row.Faults?.FramesDropped.ToString() ?? "",
-                    row.Faults?.FramesDelayed.ToString() ?? "",
-                }));
+                TablePrinter.Print(
+                    session.Io,
+                    ["node", "faults", "lost", "late"],
+                    rows.Select(row =>
+                        new[]
+                        {
+                            row.Node.Name,
+                            row.Faults is null ? row.Problem : Describe(row.Faults),
+                            row.Faults?.FramesDropped.ToString() ?? "",
+                            row.Faults?.FramesDelayed.ToString() ?? "",
+                        }
+                    )
+                );
             }
 
             return Array.Exists(rows, row => row.Faults is null) ? ExitCode.Unavailable : ExitCode.Ok;
@@ -45,13 +54,17 @@ internal static class ChaosStatusCommand
         return command;
     }
 
-    private static async Task<(ChaosNode Node, NodeFaults? Faults, string Problem)> GetFaultsAsync(Session session, ChaosNode node,
-        CancellationToken cancellationToken)
+    private static async Task<(ChaosNode Node, NodeFaults? Faults, string Problem)> GetFaultsAsync(
+        Session session,
+        ChaosNode node,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
             return node.Address is null
-                ? (node, null, "its client address is not known") : (node, await session.Client.Faults.GetAsync(node.Address, cancellationToken), "");
+                ? (node, null, "its client address is not known")
+                : (node, await session.Client.Faults.GetAsync(node.Address, cancellationToken), "");
         }
         catch (RaftStoreException refused) when (!refused.IsDenied)
         {
@@ -79,7 +92,6 @@ internal static class ChaosStatusCommand
         return parts.Count == 0 ? "none" : string.Join("; ", parts);
     }
 
-    private static string Describe(string direction, PeerFault fault) => fault.Drop
-        ? $"{direction} {fault.Peer} lost"
-        : $"{direction} {fault.Peer} {fault.DelayMs} ms late";
+    private static string Describe(string direction, PeerFault fault) =>
+        fault.Drop ? $"{direction} {fault.Peer} lost" : $"{direction} {fault.Peer} {fault.DelayMs} ms late";
 }

@@ -22,7 +22,8 @@ internal sealed class NodeProbe(SslClientAuthenticationOptions? tls, Cancellatio
         }
         catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
         {
-            // Only the token tells Ctrl-C from a timeout. HttpClient (.NET 10) omits the inner TimeoutException if the connection fails at the same time.
+            // Only the token tells Ctrl-C from a timeout. HttpClient (.NET 10) omits the inner TimeoutException if the
+            // connection fails at the same time.
             cancellationToken.ThrowIfCancellationRequested();
             return null;
         }

@@ -25,7 +25,10 @@ internal sealed class CheckCharts
         _summary = summary;
         long second = CheckRun.UnitsPerSecond;
         long length = Math.Max(second, summary.DurationUs);
-        _bucketUs = Math.Max(second / 2, ((length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0)) * second);
+        _bucketUs = Math.Max(
+            second / 2,
+            ((length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0)) * second
+        );
         _buckets = new TimeBucket[(int)((length + _bucketUs - 1) / _bucketUs)];
         for (int i = 0; i < _buckets.Length; i++)
         {
@@ -50,13 +53,15 @@ internal sealed class CheckCharts
         StringBuilder svg = new();
         svg.Append(
             $"<svg class=\"chart\" viewBox=\"0 0 {Left + Width + 24} {bottom + 26}\" width=\"100%\" role=\"img\" aria-label=\"Operations, latency, leaders "
-            + $"and faults over time\">\n<defs><pattern id=\"hatch\" width=\"7\" height=\"7\" patternUnits=\"userSpaceOnUse\" "
-            + $"patternTransform=\"rotate(45)\"><rect fill=\"var(--fault)\" width=\"1.5\" height=\"7\"/></pattern></defs>\n");
+                + $"and faults over time\">\n<defs><pattern id=\"hatch\" width=\"7\" height=\"7\" patternUnits=\"userSpaceOnUse\" "
+                + $"patternTransform=\"rotate(45)\"><rect fill=\"var(--fault)\" width=\"1.5\" height=\"7\"/></pattern></defs>\n"
+        );
         foreach (FaultInterval fault in _summary.Faults)
         {
             svg.Append(
                 $"<rect fill=\"url(#hatch)\" opacity=\".35\" x=\"{N(X(fault.FromUs))}\" y=\"{RateTop}\" width=\"{N(X(fault.ToUs) - X(fault.FromUs))}\" "
-                + $"height=\"{N(bottom - RateTop)}\"/>");
+                    + $"height=\"{N(bottom - RateTop)}\"/>"
+            );
         }
 
         DrawAxis(svg, bottom);
@@ -70,13 +75,16 @@ internal sealed class CheckCharts
     private void DrawAxis(StringBuilder svg, double bottom)
     {
         double seconds = _summary.DurationUs / (double)CheckRun.UnitsPerSecond;
-        double step = new double[] { 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200 }.First(step => seconds / step <= 14 || step >= 7200);
+        double step = new double[] { 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200 }.First(step =>
+            seconds / step <= 14 || step >= 7200
+        );
         for (double at = 0; at <= seconds; at += step)
         {
             double x = X((long)(at * CheckRun.UnitsPerSecond));
             svg.Append(
                 $"<line class=\"rule\" x1=\"{N(x)}\" x2=\"{N(x)}\" y1=\"{RateTop}\" y2=\"{N(bottom)}\"/><text class=\"soft\" x=\"{N(x)}\" "
-                + $"y=\"{N(bottom + 18)}\" text-anchor=\"middle\">{N(at)} s</text>");
+                    + $"y=\"{N(bottom + 18)}\" text-anchor=\"middle\">{N(at)} s</text>"
+            );
         }
     }
 
@@ -86,14 +94,28 @@ internal sealed class CheckCharts
         double step = RoundStep(_buckets.Max(bucket => bucket.Total) * perSecond / 3);
         double max = Math.Max(step, Math.Ceiling(_buckets.Max(bucket => bucket.Total) * perSecond / step) * step);
         svg.Append($"<text x=\"{Left}\" y=\"14\" class=\"tag\">Operations per second</text>");
-        Grid(svg, RateTop, RateHeight, [.. Enumerable.Range(0, (int)Math.Round(max / step) + 1)
-            .Select(i => (i * step / max, (i * step).ToString("#,0")))]);
+        Grid(
+            svg,
+            RateTop,
+            RateHeight,
+            [
+                .. Enumerable
+                    .Range(0, (int)Math.Round(max / step) + 1)
+                    .Select(i => (i * step / max, (i * step).ToString("#,0"))),
+            ]
+        );
         double width = Math.Max(1, (Width / _buckets.Length) - 0.6);
         for (int i = 0; i < _buckets.Length; i++)
         {
             double y = RateTop + RateHeight;
-            foreach ((int count, string color, string word) in new[] { (_buckets[i].Ok, "ok", "succeeded"),
-                (_buckets[i].NotApplied, "dropped", "refused"), (_buckets[i].Unknown, "unknown", "without a response") })
+            foreach (
+                (int count, string color, string word) in new[]
+                {
+                    (_buckets[i].Ok, "ok", "succeeded"),
+                    (_buckets[i].NotApplied, "dropped", "refused"),
+                    (_buckets[i].Unknown, "unknown", "without a response"),
+                }
+            )
             {
                 double height = RateHeight * count * perSecond / max;
                 if (count > 0)
@@ -101,7 +123,8 @@ internal sealed class CheckCharts
                     y -= height;
                     svg.Append(
                         $"<rect class=\"{color}\" x=\"{N(Left + (i * Width / _buckets.Length))}\" y=\"{N(y)}\" width=\"{N(width)}\" "
-                        + $"height=\"{N(Math.Max(0.8, height))}\"><title>{count} {word}</title></rect>");
+                            + $"height=\"{N(Math.Max(0.8, height))}\"><title>{count} {word}</title></rect>"
+                    );
                 }
             }
         }
@@ -110,10 +133,12 @@ internal sealed class CheckCharts
         double middle = (X(from) + X(to)) / 2;
         svg.Append(
             $"<line stroke=\"var(--bad)\" stroke-width=\"3\" x1=\"{N(X(from))}\" x2=\"{N(Math.Max(X(to), X(from) + 2))}\" y1=\"{RateTop - 3}\" "
-            + $"y2=\"{RateTop - 3}\"/>");
+                + $"y2=\"{RateTop - 3}\"/>"
+        );
         svg.Append(
             $"<text x=\"{N(Math.Clamp(middle, Left + 320, Left + Width - 130))}\" y=\"14\" text-anchor=\"middle\" style=\"fill:var(--bad)\">longest "
-            + $"time without a write: {(to - from) / 1000} ms</text>\n");
+                + $"time without a write: {(to - from) / 1000} ms</text>\n"
+        );
     }
 
     private void DrawLatency(StringBuilder svg)
@@ -121,13 +146,25 @@ internal sealed class CheckCharts
         const double LowestUs = 100;
         double highest = Math.Max(10_000, _buckets.Max(bucket => bucket.Percentile(0.99)));
         double decades = Math.Ceiling(Math.Log10(highest / LowestUs));
-        double Y(double us) => LatencyTop + LatencyHeight - (LatencyHeight * Math.Clamp(Math.Log10(Math.Max(us, LowestUs) / LowestUs) / decades, 0, 1));
+        double Y(double us) =>
+            LatencyTop
+            + LatencyHeight
+            - (LatencyHeight * Math.Clamp(Math.Log10(Math.Max(us, LowestUs) / LowestUs) / decades, 0, 1));
         svg.Append(
             $"<text x=\"{Left}\" y=\"{LatencyTop - 8}\" class=\"tag\">Latency of responses</text><text x=\"{Left + 216}\" "
-            + $"y=\"{LatencyTop - 8}\" style=\"fill:var(--ok)\">median</text><text x=\"{Left + 274}\" y=\"{LatencyTop - 8}\" "
-            + $"style=\"fill:var(--p99)\">99 % are faster</text>");
-        Grid(svg, LatencyTop, LatencyHeight,
-            [.. Enumerable.Range(0, (int)decades + 1).Select(decade => (decade / decades, Duration(LowestUs * Math.Pow(10, decade))))]);
+                + $"y=\"{LatencyTop - 8}\" style=\"fill:var(--ok)\">median</text><text x=\"{Left + 274}\" y=\"{LatencyTop - 8}\" "
+                + $"style=\"fill:var(--p99)\">99 % are faster</text>"
+        );
+        Grid(
+            svg,
+            LatencyTop,
+            LatencyHeight,
+            [
+                .. Enumerable
+                    .Range(0, (int)decades + 1)
+                    .Select(decade => (decade / decades, Duration(LowestUs * Math.Pow(10, decade)))),
+            ]
+        );
         foreach ((double share, string color) in new[] { (0.5, "var(--ok)"), (0.99, "var(--p99)") })
         {
             StringBuilder path = new();
@@ -140,11 +177,15 @@ internal sealed class CheckCharts
                     continue;
                 }
 
-                path.Append($"{(isOpen ? 'L' : 'M')}{N(Left + ((i + 0.5) * Width / _buckets.Length))} {N(Y(_buckets[i].Percentile(share)))}");
+                path.Append(
+                    $"{(isOpen ? 'L' : 'M')}{N(Left + ((i + 0.5) * Width / _buckets.Length))} {N(Y(_buckets[i].Percentile(share)))}"
+                );
                 isOpen = true;
             }
 
-            svg.Append($"<path d=\"{path}\" fill=\"none\" stroke=\"{color}\" stroke-width=\"1.6\" stroke-linejoin=\"round\" stroke-linecap=\"round\"/>\n");
+            svg.Append(
+                $"<path d=\"{path}\" fill=\"none\" stroke=\"{color}\" stroke-width=\"1.6\" stroke-linejoin=\"round\" stroke-linecap=\"round\"/>\n"
+            );
         }
     }
 
@@ -155,11 +196,15 @@ internal sealed class CheckCharts
         {
             LeaderTerm led = _summary.Leaders[i];
             double from = X(led.FromUs);
-            double width = Math.Max(1, X(i + 1 < _summary.Leaders.Count ? _summary.Leaders[i + 1].FromUs : _summary.DurationUs) - from - 1.5);
+            double width = Math.Max(
+                1,
+                X(i + 1 < _summary.Leaders.Count ? _summary.Leaders[i + 1].FromUs : _summary.DurationUs) - from - 1.5
+            );
             string opacity = N(1 - (Array.IndexOf(names, led.Leader) % 3 * 0.25));
             svg.Append(
                 $"<g><title>{Html.Escape(led.Leader)} leads term {led.Term} from {led.FromUs / 1e6:0.0} s</title><rect fill=\"var(--leader)\" "
-                + $"opacity=\"{opacity}\" rx=\"3\" x=\"{N(from)}\" y=\"{N(LowerTop + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>");
+                    + $"opacity=\"{opacity}\" rx=\"3\" x=\"{N(from)}\" y=\"{N(LowerTop + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>"
+            );
             AppendInside(svg, led.Leader, from, width, LowerTop);
             svg.Append("</g>");
         }
@@ -175,7 +220,8 @@ internal sealed class CheckCharts
             double width = Math.Max(3, X(fault.ToUs) - X(fault.FromUs));
             svg.Append(
                 $"<g><title>{Html.Escape($"{Name(fault.Kind)} {fault.What}, {fault.FromUs / 1e6:0.0} s to {fault.ToUs / 1e6:0.0} s")}</title><rect "
-                + $"fill=\"var(--fault)\" rx=\"3\" x=\"{N(X(fault.FromUs))}\" y=\"{N(y + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>");
+                    + $"fill=\"var(--fault)\" rx=\"3\" x=\"{N(X(fault.FromUs))}\" y=\"{N(y + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>"
+            );
             AppendInside(svg, fault.What, X(fault.FromUs), width, y);
             svg.Append("</g>");
         }
@@ -213,17 +259,22 @@ internal sealed class CheckCharts
             double y = top + height - (height * share);
             svg.Append(
                 $"<line class=\"rule\" x1=\"{Left}\" x2=\"{Left + Width}\" y1=\"{N(y)}\" y2=\"{N(y)}\"/><text class=\"soft\" x=\"{Left - 8}\" "
-                + $"y=\"{N(y + 4)}\" text-anchor=\"end\">{label}</text>");
+                    + $"y=\"{N(y + 4)}\" text-anchor=\"end\">{label}</text>"
+            );
         }
     }
 
     private static string Name(FaultKind kind) => kind.ToString().ToLowerInvariant();
 
-    private static string Duration(double us) => us >= 1_000_000 ? $"{N(us / 1_000_000)} s" : us >= 1000 ? $"{N(us / 1000)} ms" : $"{N(us)} µs";
+    private static string Duration(double us) =>
+        us >= 1_000_000 ? $"{N(us / 1_000_000)} s"
+        : us >= 1000 ? $"{N(us / 1000)} ms"
+        : $"{N(us)} µs";
 
     private static string N(double value) => Html.Number(value);
 
-    private double X(long us) => Left + (Width * Math.Clamp(us / (double)Math.Max(1, _bucketUs * _buckets.Length), 0, 1));
+    private double X(long us) =>
+        Left + (Width * Math.Clamp(us / (double)Math.Max(1, _bucketUs * _buckets.Length), 0, 1));
 
     private sealed class TimeBucket
     {
@@ -265,7 +316,9 @@ internal sealed class CheckCharts
                 _isSorted = true;
             }
 
-            return _latencies.Count == 0 ? 0 : _latencies[(int)Math.Min(_latencies.Count - 1, share * _latencies.Count)];
+            return _latencies.Count == 0
+                ? 0
+                : _latencies[(int)Math.Min(_latencies.Count - 1, share * _latencies.Count)];
         }
     }
 }

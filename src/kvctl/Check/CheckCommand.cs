@@ -4,7 +4,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary><c>kvctl check</c>: runs clients against all nodes, injects faults if asked to, and checks every response.</summary>
+/// <summary>
+/// <c>kvctl check</c>: runs clients against all nodes, injects faults if asked to, and checks every response.
+/// </summary>
 internal static class CheckCommand
 {
     private const string DefaultScript = "scripts/cluster.sh";
@@ -12,30 +14,75 @@ internal static class CheckCommand
     public static Command Create()
     {
         var duration = new DurationOption("--duration", "How long the clients run.", "30s");
-        var chaos = new TextOption("--chaos", "FAULT,…",
+        var chaos = new TextOption(
+            "--chaos",
+            "FAULT,…",
             "Faults to inject: flood, kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
-                + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links.");
+                + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links."
+        );
         Option<string> script = SharedOptions.Text(
             "--cluster-script",
             "FILE",
             DefaultScript,
-            "The script that kill, failover, pause and zonekill use. It is called with kill, start, pause or resume, and a node's name.");
-        var seed = new Option<int?>("--seed") { Description = "The seed for the random choices. Default: a new one each time.", HelpName = "N" };
-        var clients = new NumberOption<int>("--clients", "Number of clients. Each has one request at a time.", 64) { Min = 1, Max = 1000 };
-        var keys = new NumberOption<int>("--keys", "Number of keys that are written repeatedly.", 10) { Min = 1, Max = 1000 };
-        var rate = new NumberOption<int>("--rate", "The maximum requests per second; 0 for no limit.", 0) { Max = 1_000_000 };
-        var maxOperations = new NumberOption<int>(
-            "--max-operations", "End the run after this many operations. Each takes about 300 bytes of memory.", CheckRunOptions.DefaultMaxOperations)
-        { Min = 1, Max = 1_000_000_000 };
-        var requestTimeout = new DurationOption(
-            "--request-timeout", "How long a client waits for a response. After that, the outcome of a write is unknown.", "2s");
-        Option<string> report = SharedOptions.Text("--report", "FILE", "check-report.html", "The HTML report to write. - is standard output.");
-        var keep = new FlagOption("--keep-keys", "Keep the keys that the check wrote under check/.");
-        var command = new Command("check",
-            "Checks that the cluster is linearizable. Runs concurrent clients against all nodes, records every response, then looks for an order of the "
-            + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
+            "The script that kill, failover, pause and zonekill use. It is called with kill, start, pause or resume, and a node's name."
+        );
+        var seed = new Option<int?>("--seed")
         {
-            duration, chaos, script, seed, clients, keys, rate, maxOperations, requestTimeout, report, keep,
+            Description = "The seed for the random choices. Default: a new one each time.",
+            HelpName = "N",
+        };
+        var clients = new NumberOption<int>("--clients", "Number of clients. Each has one request at a time.", 64)
+        {
+            Min = 1,
+            Max = 1000,
+        };
+        var keys = new NumberOption<int>("--keys", "Number of keys that are written repeatedly.", 10)
+        {
+            Min = 1,
+            Max = 1000,
+        };
+        var rate = new NumberOption<int>("--rate", "The maximum requests per second; 0 for no limit.", 0)
+        {
+            Max = 1_000_000,
+        };
+        var maxOperations = new NumberOption<int>(
+            "--max-operations",
+            "End the run after this many operations. Each takes about 300 bytes of memory.",
+            CheckRunOptions.DefaultMaxOperations
+        )
+        {
+            Min = 1,
+            Max = 1_000_000_000,
+        };
+        var requestTimeout = new DurationOption(
+            "--request-timeout",
+            "How long a client waits for a response. After that, the outcome of a write is unknown.",
+            "2s"
+        );
+        Option<string> report = SharedOptions.Text(
+            "--report",
+            "FILE",
+            "check-report.html",
+            "The HTML report to write. - is standard output."
+        );
+        var keep = new FlagOption("--keep-keys", "Keep the keys that the check wrote under check/.");
+        var command = new Command(
+            "check",
+            "Checks that the cluster is linearizable. Runs concurrent clients against all nodes, records every response, then looks for an order of the "
+                + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ."
+        )
+        {
+            duration,
+            chaos,
+            script,
+            seed,
+            clients,
+            keys,
+            rate,
+            maxOperations,
+            requestTimeout,
+            report,
+            keep,
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
@@ -56,13 +103,25 @@ internal static class CheckCommand
                 Prefix = $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/",
                 CommandLine = "kvctl " + string.Join(' ', session.Parsed.Tokens.Select(token => token.Value)),
             };
-            return RunAsync(session, checkOptions.NeedsScript ? checkOptions with { ScriptPath = FindScript(session.Parsed.GetValue(script)!) } : checkOptions,
-                cancellationToken);
+            return RunAsync(
+                session,
+                checkOptions.NeedsScript
+                    ? checkOptions with
+                    {
+                        ScriptPath = FindScript(session.Parsed.GetValue(script)!),
+                    }
+                    : checkOptions,
+                cancellationToken
+            );
         });
         return command;
     }
 
-    private static async Task<int> RunAsync(Session session, CheckRunOptions options, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(
+        Session session,
+        CheckRunOptions options,
+        CancellationToken cancellationToken
+    )
     {
         await using OutputPipe? pipe = await session.OpenPipeAsync(options.ReportPath, cancellationToken);
         if (pipe is null)
@@ -72,20 +131,28 @@ internal static class CheckCommand
 
         if (await session.WaitForLeaderAsync(cancellationToken) is not { } cluster)
         {
-            session.Note("check: there is no leader, so every request would be refused; kvctl status shows which nodes are down");
+            session.Note(
+                "check: there is no leader, so every request would be refused; kvctl status shows which nodes are down"
+            );
             return ExitCode.Unavailable;
         }
 
         CheckMembers members = MembersOf(cluster, session);
         IReadOnlyList<CheckTargetNode> nodes = members.Nodes;
-        if (options.Faults.Any(fault => fault is FaultKind.Zone or FaultKind.ZoneKill) && nodes.DistinctBy(node => node.Zone).Count() < 2)
+        if (
+            options.Faults.Any(fault => fault is FaultKind.Zone or FaultKind.ZoneKill)
+            && nodes.DistinctBy(node => node.Zone).Count() < 2
+        )
         {
-            throw new UsageException("--chaos zone and zonekill need members in different zones; start the nodes with --zone");
+            throw new UsageException(
+                "--chaos zone and zonekill need members in different zones; start the nodes with --zone"
+            );
         }
 
         session.Note(
             $"check: {nodes.Count} {(nodes.Count == 1 ? "node" : "nodes")} ({string.Join(", ", nodes.Select(node => node.Name))}), {options.Clients} "
-            + $"clients, seed {options.Seed}, keys under {options.Prefix}");
+                + $"clients, seed {options.Seed}, keys under {options.Prefix}"
+        );
         CheckSummary summary = await new CheckRun(session, options, members).RunAsync(cancellationToken);
         byte[] page = Encoding.UTF8.GetBytes(CheckReport.ToPage(summary));
         if (pipe is null)
@@ -113,7 +180,9 @@ internal static class CheckCommand
         return summary.LacksFaults || summary.HasFailedFaults ? ExitCode.Unavailable : ExitCode.Ok;
     }
 
-    /// <summary>Collects all members, including learners. A member without a known client address is reported as skipped.</summary>
+    /// <summary>
+    /// Collects all members, including learners. A member without a known client address is reported as skipped.
+    /// </summary>
     private static CheckMembers MembersOf(ClusterStatus cluster, Session session)
     {
         List<CheckTargetNode> nodes = [];
@@ -122,7 +191,9 @@ internal static class CheckCommand
         {
             if (!IsSafeName(member.Name))
             {
-                throw new UsageException($"the cluster names a member '{TerminalEscaper.Line(member.Name)}', which is not a safe argument for a script");
+                throw new UsageException(
+                    $"the cluster names a member '{TerminalEscaper.Line(member.Name)}', which is not a safe argument for a script"
+                );
             }
 
             bool isLearner = member.Role == "learner";
@@ -137,11 +208,18 @@ internal static class CheckCommand
             }
         }
 
-        return nodes.Count > 0 ? new CheckMembers(nodes, skipped) : throw new UsageException("no member's client address is known");
+        return nodes.Count > 0
+            ? new CheckMembers(nodes, skipped)
+            : throw new UsageException("no member's client address is known");
     }
 
-    /// <summary>Allows only letters, digits, <c>-</c>, <c>_</c> and <c>.</c>, so that a script cannot mistake the name for an option or a command.</summary>
-    private static bool IsSafeName(string name) => name.Length > 0 && char.IsAsciiLetterOrDigit(name[0])
+    /// <summary>
+    /// Allows only letters, digits, <c>-</c>, <c>_</c> and <c>.</c>, so that a script cannot mistake the name for an
+    /// option or a command.
+    /// </summary>
+    private static bool IsSafeName(string name) =>
+        name.Length > 0
+        && char.IsAsciiLetterOrDigit(name[0])
         && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 
     private static List<FaultKind> ParseFaults(string? text)
@@ -149,23 +227,26 @@ internal static class CheckCommand
         List<FaultKind> faults = [];
         foreach (string part in text?.Split(',', StringSplitOptions.TrimEntries) ?? [])
         {
-            faults.Add(part switch
-            {
-                "flood" => FaultKind.Flood,
-                "kill" => FaultKind.Kill,
-                "pause" => FaultKind.Pause,
-                "partition" => FaultKind.Partition,
-                "oneway" => FaultKind.OneWay,
-                "delay" => FaultKind.Delay,
-                "grey" => FaultKind.Grey,
-                "stall" => FaultKind.Stall,
-                "zone" => FaultKind.Zone,
-                "zonekill" => FaultKind.ZoneKill,
-                "failover" => FaultKind.Failover,
-                "reset" => FaultKind.Reset,
-                _ => throw new UsageException(
-                    $"--chaos '{part}' is not one of flood, kill, pause, partition, oneway, delay, stall, failover, reset, zone, zonekill, grey"),
-            });
+            faults.Add(
+                part switch
+                {
+                    "flood" => FaultKind.Flood,
+                    "kill" => FaultKind.Kill,
+                    "pause" => FaultKind.Pause,
+                    "partition" => FaultKind.Partition,
+                    "oneway" => FaultKind.OneWay,
+                    "delay" => FaultKind.Delay,
+                    "grey" => FaultKind.Grey,
+                    "stall" => FaultKind.Stall,
+                    "zone" => FaultKind.Zone,
+                    "zonekill" => FaultKind.ZoneKill,
+                    "failover" => FaultKind.Failover,
+                    "reset" => FaultKind.Reset,
+                    _ => throw new UsageException(
+                        $"--chaos '{part}' is not one of flood, kill, pause, partition, oneway, delay, stall, failover, reset, zone, zonekill, grey"
+                    ),
+                }
+            );
         }
 
         return faults;
@@ -179,7 +260,11 @@ internal static class CheckCommand
             return Path.GetFullPath(path);
         }
 
-        for (DirectoryInfo? directory = new(AppContext.BaseDirectory); directory is not null && path == DefaultScript; directory = directory.Parent)
+        for (
+            DirectoryInfo? directory = new(AppContext.BaseDirectory);
+            directory is not null && path == DefaultScript;
+            directory = directory.Parent
+        )
         {
             if (File.Exists(Path.Combine(directory.FullName, path)))
             {
@@ -187,7 +272,9 @@ internal static class CheckCommand
             }
         }
 
-        throw new UsageException($"--cluster-script '{path}' does not exist; --chaos kill, failover, pause and zonekill need it");
+        throw new UsageException(
+            $"--cluster-script '{path}' does not exist; --chaos kill, failover, pause and zonekill need it"
+        );
     }
 
     /// <summary>Checks that the report can be written, so that a bad path fails before the run starts.</summary>

@@ -22,14 +22,26 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     private readonly List<Task> _revocations = [];
     private bool _hasQuota;
 
-    /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys and the quota before it returns.</summary>
+    /// <summary>
+    /// Runs the check. Always ends the faults, revokes the leases and deletes the keys and the quota before it returns.
+    /// </summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
         // Test the user's write permission by deleting the run's prefix, which is still empty.
         await DeletePrefixAsync(cancellationToken);
         NodeConnection[] connections =
-            [.. members.Nodes.Select(node => new NodeConnection(node, _clock, options.RequestTimeout, options.Tls, options.Authorization)
-                { Leaders = _leaders })];
+        [
+            .. members.Nodes.Select(node => new NodeConnection(
+                node,
+                _clock,
+                options.RequestTimeout,
+                options.Tls,
+                options.Authorization
+            )
+            {
+                Leaders = _leaders,
+            }),
+        ];
         try
         {
             await RequireFaultInjectionAsync(connections, cancellationToken);
@@ -52,13 +64,17 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         _hasQuota = await TrySetQuotaAsync(cancellationToken);
         CheckContext load = new(options, connections, _clock);
         CoordinationCheck coordination = new(options, load, _hasQuota);
-        CheckWorker[] workers = [.. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number))];
+        CheckWorker[] workers =
+        [
+            .. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number)),
+        ];
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
         using WatchChecks watch = new(session, options.Prefix, members.Nodes);
         await watch.BeginAsync(cancellationToken);
         long durationUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
 
-        // Revoke the leases first: any open lease adds a log entry every second, and states can be compared only while the log is idle.
+        // Revoke the leases first: any open lease adds a log entry every second, and states can be compared only while
+        // the log is idle.
         _revocations.AddRange(coordination.OpenLeases.Select(RevokeAsync));
         if (faults.Refusal is { } refusal)
         {
@@ -76,21 +92,35 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         if (load.IsFull)
         {
             problems.Add(
-                $"ended after {durationUs / UnitsPerSecond} s with {options.MaxOperations} operations. To run longer, lower --rate or raise --max-operations");
+                $"ended after {durationUs / UnitsPerSecond} s with {options.MaxOperations} operations. To run longer, lower --rate or raise --max-operations"
+            );
         }
 
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
         var finalCheck = new FinalStateCheck(session.Io.Error, connections);
-        StateComparison states = await finalCheck.RunAsync(workers[0], options.Keys,
-            wasInterrupted ? FinalStateCheck.MaxInterruptedTime : FinalStateCheck.MaxTime, wasInterrupted ? CancellationToken.None : cancellationToken);
+        StateComparison states = await finalCheck.RunAsync(
+            workers[0],
+            options.Keys,
+            wasInterrupted ? FinalStateCheck.MaxInterruptedTime : FinalStateCheck.MaxTime,
+            wasInterrupted ? CancellationToken.None : cancellationToken
+        );
         problems.AddRange(finalCheck.Problems);
-        Operation[] history = [.. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt)];
-        IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : FinalStateCheck.MaxTime);
+        Operation[] history =
+        [
+            .. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt),
+        ];
+        IReadOnlyList<string> missed = await watch.EndAsync(
+            history,
+            wasInterrupted ? TimeSpan.FromSeconds(2) : FinalStateCheck.MaxTime
+        );
         problems.AddRange([.. missed, .. watch.Problems]);
 
         CoordinationResult coordinated = await faults.Flood.EvaluateAsync(session.Client, coordination.Evaluate());
         session.Note($"check: looking for an order that explains all {history.Length} operations");
-        CheckResult result = LinearizabilityChecker.Check(history, new CheckOptions { UnitsPerSecond = UnitsPerSecond });
+        CheckResult result = LinearizabilityChecker.Check(
+            history,
+            new CheckOptions { UnitsPerSecond = UnitsPerSecond }
+        );
         return new CheckSummary
         {
             Options = options,
@@ -115,7 +145,12 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the clients and the faults for the requested time.</summary>
     /// <returns>The actual duration, in microseconds.</returns>
     private async Task<long> DriveAsync(
-        CheckContext load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
+        CheckContext load,
+        CheckWorker[] workers,
+        CoordinationCheck coordination,
+        FaultDriver faults,
+        CancellationToken cancellationToken
+    )
     {
         long durationUs = 0;
         using var loadOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.Aborted);
@@ -125,7 +160,9 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         load.OnFull = loadOver.Cancel;
         _clock.Start();
         Task progress = ShowProgressAsync(load, faults, finished.Token);
-        Task driving = Task.WhenAll(workers.Select(worker => Task.Run(() => worker.RunAsync(over.Token), CancellationToken.None)));
+        Task driving = Task.WhenAll(
+            workers.Select(worker => Task.Run(() => worker.RunAsync(over.Token), CancellationToken.None))
+        );
         Task coordinating = coordination.RunAsync(over.Token);
         Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(faultsOver.Token);
         try
@@ -149,14 +186,20 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         return durationUs;
     }
 
-    /// <returns>False if the quota cannot be set, for example without the permission <c>settings</c>. If no quota could be set, the report says that quotas
-    /// were not checked.</returns>
+    /// <returns>
+    /// False if the quota cannot be set, for example without the permission <c>settings</c>. If no quota could be set,
+    /// the report says that quotas were not checked.
+    /// </returns>
     private async Task<bool> TrySetQuotaAsync(CancellationToken cancellationToken)
     {
         try
         {
             string prefix = CoordinationCheck.QuotaPrefixOf(options);
-            await session.Client.Maintenance.SetQuotaAsync(prefix, QuotaWorker.MaxBytesOf(prefix), cancellationToken: cancellationToken);
+            await session.Client.Maintenance.SetQuotaAsync(
+                prefix,
+                QuotaWorker.MaxBytesOf(prefix),
+                cancellationToken: cancellationToken
+            );
             return true;
         }
         catch (RaftStoreException failure) when (failure.Outcome == WriteOutcome.NotApplied)
@@ -177,7 +220,8 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             {
                 throw new UsageException(
                     $"--chaos partition, oneway, delay, grey, stall, reset and zone need nodes that were started with --enable-fault-injection, and "
-                    + $"{connection.Node.Name} was not");
+                        + $"{connection.Node.Name} was not"
+                );
             }
         }
     }
@@ -190,8 +234,9 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             await CheckContext.DelayAsync(TimeSpan.FromSeconds(1), stop);
             long done = load.Done;
             await session.Io.Error.WriteLineAsync(
-                $"{_clock.Elapsed.TotalSeconds,5:0} s {done - before,6} op/s   {done} succeeded, {load.NotApplied} refused, {load.Unknown} without "
-                    + $"a response{(faults.Now is { } now ? "   " + now : string.Empty)}");
+                $"{_clock.Elapsed.TotalSeconds, 5:0} s {done - before, 6} op/s   {done} succeeded, {load.NotApplied} refused, {load.Unknown} without "
+                    + $"a response{(faults.Now is { } now ? "   " + now : string.Empty)}"
+            );
             before = done;
         }
     }
@@ -199,20 +244,30 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     private Task DeletePrefixAsync(CancellationToken cancellationToken) =>
         session.Client.DeleteRangeAsync(KeyRange.Prefix(Session.KeyBytes("prefix", options.Prefix)), cancellationToken);
 
-    private Task DeleteKeysAsync() => options.KeepsKeys ? Task.CompletedTask : CleanUpAsync(
-        DeletePrefixAsync,
-        $"check: some keys under {options.Prefix} remain; delete them with kvctl del --prefix {options.Prefix}");
+    private Task DeleteKeysAsync() =>
+        options.KeepsKeys
+            ? Task.CompletedTask
+            : CleanUpAsync(
+                DeletePrefixAsync,
+                $"check: some keys under {options.Prefix} remain; delete them with kvctl del --prefix {options.Prefix}"
+            );
 
     private Task DeleteQuotaAsync()
     {
         string prefix = CoordinationCheck.QuotaPrefixOf(options);
-        return !_hasQuota ? Task.CompletedTask : CleanUpAsync(
-            limit => session.Client.Maintenance.DeleteQuotaAsync(prefix, limit), $"check: a quota remains; delete it with kvctl quota delete {prefix}");
+        return !_hasQuota
+            ? Task.CompletedTask
+            : CleanUpAsync(
+                limit => session.Client.Maintenance.DeleteQuotaAsync(prefix, limit),
+                $"check: a quota remains; delete it with kvctl quota delete {prefix}"
+            );
     }
 
-    private Task RevokeAsync(long lease) => CleanUpAsync(
-        limit => session.Client.Leases.RevokeAsync(lease, limit),
-        $"check: lease {lease} remains; it ends by itself within ten minutes");
+    private Task RevokeAsync(long lease) =>
+        CleanUpAsync(
+            limit => session.Client.Leases.RevokeAsync(lease, limit),
+            $"check: lease {lease} remains; it ends by itself within ten minutes"
+        );
 
     private async Task CleanUpAsync(Func<CancellationToken, Task> removeAsync, string noteIfFailed)
     {

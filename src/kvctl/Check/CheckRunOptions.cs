@@ -21,7 +21,9 @@ internal enum FaultKind
     /// <summary>All messages to and from a node are delayed.</summary>
     Delay,
 
-    /// <summary>All messages to and from the leader are delayed, for long enough that it transfers leadership.</summary>
+    /// <summary>
+    /// All messages to and from the leader are delayed, for long enough that it transfers leadership.
+    /// </summary>
     Grey,
 
     /// <summary>Writes to a node's log are delayed.</summary>
@@ -48,7 +50,9 @@ internal sealed record CheckRunOptions
 {
     public const int DefaultMaxOperations = 4_000_000;
 
-    /// <summary>The maximum number of operations. The history is kept in memory, at about 300 bytes per operation.</summary>
+    /// <summary>
+    /// The maximum number of operations. The history is kept in memory, at about 300 bytes per operation.
+    /// </summary>
     public int MaxOperations { get; init; } = DefaultMaxOperations;
 
     /// <summary>How long the clients run.</summary>
@@ -63,7 +67,9 @@ internal sealed record CheckRunOptions
     /// <summary>The faults to inject while the clients run; may be empty.</summary>
     public required IReadOnlyList<FaultKind> Faults { get; init; }
 
-    /// <summary>Seed of the random choices. The same seed does not reproduce a run, because the timing differs.</summary>
+    /// <summary>
+    /// Seed of the random choices. The same seed does not reproduce a run, because the timing differs.
+    /// </summary>
     public required int Seed { get; init; }
 
     /// <summary>The number of clients. Each client sends one request at a time.</summary>
@@ -95,10 +101,20 @@ internal sealed record CheckRunOptions
 
     /// <summary>Whether the nodes need --enable-fault-injection.</summary>
     public bool NeedsFaultInjection =>
-        Faults.Any(fault => fault is not (FaultKind.Flood or FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill));
+        Faults.Any(fault =>
+            fault
+                is not (
+                    FaultKind.Flood
+                    or FaultKind.Kill
+                    or FaultKind.Failover
+                    or FaultKind.Pause
+                    or FaultKind.ZoneKill
+                )
+        );
 
     /// <summary>Whether the faults need the script that kills and pauses nodes.</summary>
-    public bool NeedsScript => Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill);
+    public bool NeedsScript =>
+        Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill);
 }
 
 /// <summary>A node that receives requests.</summary>
@@ -110,7 +126,8 @@ internal sealed record CheckTargetNode(string Name, Uri Endpoint, bool IsLearner
 internal sealed record SkippedMember(string Name, bool IsLearner)
 {
     /// <summary>The sentence that tells the user why the member was skipped.</summary>
-    public string Message => $"{Name}{(IsLearner ? ", a learner," : string.Empty)} is left out: its client address is not known, so it gets no requests "
+    public string Message =>
+        $"{Name}{(IsLearner ? ", a learner," : string.Empty)} is left out: its client address is not known, so it gets no requests "
         + $"and its state is not compared";
 }
 

@@ -25,7 +25,9 @@ internal sealed record CheckSummary
 
     public required IReadOnlyList<FaultInterval> Faults { get; init; }
 
-    /// <summary>Whether a fault could not be injected or healed, for example because a node had died by itself.</summary>
+    /// <summary>
+    /// Whether a fault could not be injected or healed, for example because a node had died by itself.
+    /// </summary>
     public bool HasFailedFaults { get; init; }
 
     /// <summary>The leaders during the run; empty if no response named a leader.</summary>
@@ -47,18 +49,29 @@ internal sealed record CheckSummary
     /// <summary>Problems other than violations.</summary>
     public required IReadOnlyList<string> Problems { get; init; }
 
-    /// <summary>The longest interval without an acknowledged write while the clients ran, in microseconds since the run began.</summary>
+    /// <summary>
+    /// The longest interval without an acknowledged write while the clients ran, in microseconds since the run began.
+    /// </summary>
     public (long FromUs, long ToUs) LongestGap { get; private init; }
 
-    /// <summary>One word for scripts: linearizable, not-linearizable, coordination-wrong, undecided, watch-wrong, states-differ or states-unknown.</summary>
-    public string Verdict => Result.Verdict switch
-    {
-        Verification.Verdict.NotLinearizable => "not-linearizable",
-        _ when Coordination.RuleViolations.Count > 0 => "coordination-wrong",
-        Verification.Verdict.GaveUp => "undecided",
-        _ when IsWatchWrong => "watch-wrong",
-        _ => States.AreEqual switch { true => "linearizable", false => "states-differ", null => "states-unknown" },
-    };
+    /// <summary>
+    /// One word for scripts: linearizable, not-linearizable, coordination-wrong, undecided, watch-wrong, states-differ
+    /// or states-unknown.
+    /// </summary>
+    public string Verdict =>
+        Result.Verdict switch
+        {
+            Verification.Verdict.NotLinearizable => "not-linearizable",
+            _ when Coordination.RuleViolations.Count > 0 => "coordination-wrong",
+            Verification.Verdict.GaveUp => "undecided",
+            _ when IsWatchWrong => "watch-wrong",
+            _ => States.AreEqual switch
+            {
+                true => "linearizable",
+                false => "states-differ",
+                null => "states-unknown",
+            },
+        };
 
     /// <summary>Whether everything was checked and correct.</summary>
     public bool IsSuccess => Verdict == "linearizable";
@@ -74,13 +87,23 @@ internal sealed record CheckSummary
     {
         long last = 0;
         (long From, long To) longest = (0, 0);
-        foreach (long at in History.Where(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Ok && operation.CompletedAt <= DurationUs)
-            .Select(operation => operation.CompletedAt).Order().Append(DurationUs))
+        foreach (
+            long at in History
+                .Where(operation =>
+                    operation.IsWrite && operation.Outcome == OperationOutcome.Ok && operation.CompletedAt <= DurationUs
+                )
+                .Select(operation => operation.CompletedAt)
+                .Order()
+                .Append(DurationUs)
+        )
         {
             longest = at - last > longest.To - longest.From ? (last, at) : longest;
             last = at;
         }
 
-        return this with { LongestGap = longest };
+        return this with
+        {
+            LongestGap = longest,
+        };
     }
 }

@@ -3,7 +3,9 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>One client of a check. Sends one request at a time to a random node, and records the responses. Not thread-safe.</summary>
+/// <summary>
+/// One client of a check. Sends one request at a time to a random node, and records the responses. Not thread-safe.
+/// </summary>
 internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, int number)
 {
     private readonly Random _random = new(unchecked((options.Seed * 1_000_003) + number));
@@ -63,8 +65,10 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
         }
     }
 
-    /// <summary>The node for the next request; null if all are busy or backing off. No node gets more than its share of the clients, so that a hanging node
-    /// does not block all clients.</summary>
+    /// <summary>
+    /// The node for the next request; null if all are busy or backing off. No node gets more than its share of the
+    /// clients, so that a hanging node does not block all clients.
+    /// </summary>
     private NodeConnection? PickNode()
     {
         IReadOnlyList<NodeConnection> nodes = load.Nodes;
@@ -93,21 +97,46 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
             < 75 => put with { Condition = Precondition.IfAbsent },
             < 77 => put with { Condition = Precondition.IfExists },
             < 81 => NewOperation(OperationKind.Delete, load.RegisterKey(key)),
-            < 83 => NewOperation(OperationKind.Delete, load.RegisterKey(key)) with { Condition = Precondition.IfRevision(Math.Max(1, _seenRevisions[key])) },
+            < 83 => NewOperation(OperationKind.Delete, load.RegisterKey(key)) with
+            {
+                Condition = Precondition.IfRevision(Math.Max(1, _seenRevisions[key])),
+            },
             < 85 => NewOperation(OperationKind.Get, load.RegisterKey(key)) with { AtRevision = PastRevision() },
             < 88 => NewOperation(OperationKind.Range, load.RegisterKey(0)) with { End = load.RegistersEnd },
-            < 89 => NewOperation(OperationKind.Range, load.RegisterKey(0)) with { End = load.RegistersEnd, AtRevision = PastRevision() },
-            < 96 => NewOperation(OperationKind.Put, load.NextMember()) with { Value = NextValue(), Condition = Precondition.IfAbsent },
+            < 89 => NewOperation(OperationKind.Range, load.RegisterKey(0)) with
+            {
+                End = load.RegistersEnd,
+                AtRevision = PastRevision(),
+            },
+            < 96 => NewOperation(OperationKind.Put, load.NextMember()) with
+            {
+                Value = NextValue(),
+                Condition = Precondition.IfAbsent,
+            },
             < 97 => NewOperation(OperationKind.Delete, load.RecentMember(_random)),
             _ => ListShard(load.RecentShard(_random)),
         };
     }
 
-    /// <summary>Lists the keys of a shard. The shard's prefix ends in a slash, so the range ends at '0', the next ASCII character.</summary>
-    private Operation ListShard(string shard) => NewOperation(OperationKind.Range, shard) with { End = shard[..^1] + "0" };
+    /// <summary>
+    /// Lists the keys of a shard. The shard's prefix ends in a slash, so the range ends at '0', the next ASCII
+    /// character.
+    /// </summary>
+    private Operation ListShard(string shard) =>
+        NewOperation(OperationKind.Range, shard) with
+        {
+            End = shard[..^1] + "0",
+        };
 
     private Operation NewOperation(OperationKind kind, string key) =>
-        new() { Client = number, Kind = kind, Key = key, InvokedAt = 0, Outcome = OperationOutcome.Ok };
+        new()
+        {
+            Client = number,
+            Kind = kind,
+            Key = key,
+            InvokedAt = 0,
+            Outcome = OperationOutcome.Ok,
+        };
 
     private string NextValue() => $"c{number}.{++_written}";
 
@@ -118,11 +147,16 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
 /// <summary>The state that the clients of a check share. Thread-safe.</summary>
 internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, Stopwatch clock)
 {
-    /// <summary>The number of keys in a shard. A shard is a prefix that one list request reads, and whose keys are each created only once.</summary>
+    /// <summary>
+    /// The number of keys in a shard. A shard is a prefix that one list request reads, and whose keys are each created
+    /// only once.
+    /// </summary>
     private const int ShardSize = 50;
 
-    private readonly string[] _registers = [.. Enumerable.Range(0, options.Keys)
-        .Select(key => $"{options.Prefix}r/{key:000000}")];
+    private readonly string[] _registers =
+    [
+        .. Enumerable.Range(0, options.Keys).Select(key => $"{options.Prefix}r/{key:000000}"),
+    ];
     private int _members;
     private long _turns;
     private long _done;
@@ -136,11 +170,15 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     /// <summary>The exclusive end of the range of keys that are written repeatedly (the registers).</summary>
     public string RegistersEnd { get; } = options.Prefix + "r0";
 
-    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. The clients stop sending requests when the history is
-    /// full.</summary>
+    /// <summary>
+    /// True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. The clients stop sending
+    /// requests when the history is full.
+    /// </summary>
     public bool IsFull => Volatile.Read(ref _turns) > options.MaxOperations;
 
-    /// <summary>Called when <see cref="IsFull"/> becomes true. A full history may trigger the callback more than once.</summary>
+    /// <summary>
+    /// Called when <see cref="IsFull"/> becomes true. A full history may trigger the callback more than once.
+    /// </summary>
     public Action? OnFull { get; set; }
 
     /// <summary>The number of successful operations so far.</summary>
@@ -196,8 +234,11 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     public string RecentShard(Random random) => Shard(Math.Max(0, (Members / ShardSize) - random.Next(2)));
 
     public void Count(Operation ended) =>
-        Interlocked.Increment(ref ended.Outcome == OperationOutcome.Ok ? ref _done : ref ended.Outcome == OperationOutcome.Unknown
-            ? ref _unknown : ref _notApplied);
+        Interlocked.Increment(
+            ref ended.Outcome == OperationOutcome.Ok
+                ? ref _done
+                : ref ended.Outcome == OperationOutcome.Unknown ? ref _unknown : ref _notApplied
+        );
 
     private string Member(int number) => $"{Shard(number / ShardSize)}{number:0000000}";
 }

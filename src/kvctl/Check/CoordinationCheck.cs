@@ -8,7 +8,9 @@ internal sealed class CoordinationCheck
     /// <summary>The key prefix of the lease, session, lock and quota clients, relative to the run's prefix.</summary>
     public const string Folder = "c/";
 
-    /// <summary>The number of clients of each kind. With three lock clients, one holds the lock while two wait for it.</summary>
+    /// <summary>
+    /// The number of clients of each kind. With three lock clients, one holds the lock while two wait for it.
+    /// </summary>
     private const int ClientsPerKind = 3;
 
     /// <summary>The maximum number of reported violations of one rule.</summary>
@@ -18,8 +20,10 @@ internal sealed class CoordinationCheck
 
     private readonly long _quotaBytes;
 
-    /// <param name="hasQuota">True if a quota was set on the prefix that the quota clients write to. See <see cref="QuotaPrefixOf"/> for the prefix, and
-    /// <see cref="QuotaWorker.MaxBytesOf"/> for the quota's size.</param>
+    /// <param name="hasQuota">
+    /// True if a quota was set on the prefix that the quota clients write to. See <see cref="QuotaPrefixOf"/> for the
+    /// prefix, and <see cref="QuotaWorker.MaxBytesOf"/> for the quota's size.
+    /// </param>
     public CoordinationCheck(CheckRunOptions options, CheckContext load, bool hasQuota = false)
     {
         _quotaBytes = QuotaWorker.MaxBytesOf(QuotaPrefixOf(options));
@@ -42,7 +46,8 @@ internal sealed class CoordinationCheck
 
     public static string QuotaPrefixOf(CheckRunOptions options) => $"{options.Prefix}{Folder}quota/";
 
-    public Task RunAsync(CancellationToken stop) => Task.WhenAll(_clients.Select(client => Task.Run(() => client.RunAsync(stop), CancellationToken.None)));
+    public Task RunAsync(CancellationToken stop) =>
+        Task.WhenAll(_clients.Select(client => Task.Run(() => client.RunAsync(stop), CancellationToken.None)));
 
     /// <summary>Checks the responses. The clients must have stopped.</summary>
     public CoordinationResult Evaluate()
@@ -52,43 +57,82 @@ internal sealed class CoordinationCheck
         Lifetime[] holds = LifetimesOf<LockWorker>();
         CoordinationCall[] ofQuota = [.. _clients.OfType<QuotaWorker>().SelectMany(client => client.Calls)];
         int readings = ofQuota.Count(call => call.Quota is not null);
-        IEnumerable<RuleViolation> violations = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<RuleViolation>()
-            .Concat(LockModel.Check(holds).Reverse()).Concat(QuotaModel.Check(_quotaBytes, ofQuota));
-        IGrouping<long, CoordinationCall>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
-            .Where(same => same.Any(write => write.IsDone))];
+        IEnumerable<RuleViolation> violations = leases
+            .Select(LeaseModel.Check)
+            .Concat(sessions.Select(SessionModel.Check))
+            .OfType<RuleViolation>()
+            .Concat(LockModel.Check(holds).Reverse())
+            .Concat(QuotaModel.Check(_quotaBytes, ofQuota));
+        IGrouping<long, CoordinationCall>[] tries =
+        [
+            .. sessions
+                .SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
+                .Where(same => same.Any(write => write.IsDone)),
+        ];
         int etcdHolds = _clients.OfType<LockWorker>().Sum(client => client.EtcdGrants);
         (string Name, int Count)[] kinds =
-            [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length), ("locks through etcd's API", etcdHolds), ("quotas", readings)];
+        [
+            ("leases", leases.Length),
+            ("sessions", tries.Length),
+            ("locks", holds.Length),
+            ("locks through etcd's API", etcdHolds),
+            ("quotas", readings),
+        ];
         return new CoordinationResult(
             [.. violations.GroupBy(violation => violation.Title).SelectMany(rule => rule.Take(MaxViolationsPerRule))],
             [
                 ("leases", "leases", leases.Length),
                 ("leasesExpired", "leases that expired", leases.Count(HasExpired)),
                 ("sessionWrites", "session writes", tries.Length),
-                ("sessionWritesRetried", "session writes retried after no response",
-                    tries.Count(same => same.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == CallOutcome.Unknown))),
+                (
+                    "sessionWritesRetried",
+                    "session writes retried after no response",
+                    tries.Count(same =>
+                        same.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == CallOutcome.Unknown)
+                    )
+                ),
                 ("lockGrants", "lock grants", holds.Length),
                 ("fencedWrites", "fenced writes applied", holds.SelectMany(Writes).Count(write => write.IsDone)),
-                ("fencedWritesRefused", "fenced writes refused", holds.SelectMany(Writes).Count(write => write.Outcome == CallOutcome.Gone)),
+                (
+                    "fencedWritesRefused",
+                    "fenced writes refused",
+                    holds.SelectMany(Writes).Count(write => write.Outcome == CallOutcome.Gone)
+                ),
                 ("quotaReadings", "readings of a quota's usage", readings),
-                ("quotaWrites", "writes within a quota", ofQuota.Count(call => call is { Kind: CallKind.Write, IsDone: true })),
-                ("quotaWritesRefused", "writes refused by a quota", ofQuota.Count(call => call.Outcome == CallOutcome.Gone)),
+                (
+                    "quotaWrites",
+                    "writes within a quota",
+                    ofQuota.Count(call => call is { Kind: CallKind.Write, IsDone: true })
+                ),
+                (
+                    "quotaWritesRefused",
+                    "writes refused by a quota",
+                    ofQuota.Count(call => call.Outcome == CallOutcome.Gone)
+                ),
             ],
-            [.. kinds.Where(kind => kind.Count == 0).Select(kind => kind.Name)]);
+            [.. kinds.Where(kind => kind.Count == 0).Select(kind => kind.Name)]
+        );
     }
 
     private static bool HasExpired(Lifetime lease) =>
         lease.Calls.FirstOrDefault(call => call.Kind == CallKind.Release || call.Outcome == CallOutcome.Gone)
             is { Outcome: CallOutcome.Gone };
 
-    private static IEnumerable<CoordinationCall> Writes(Lifetime lifetime) => lifetime.Calls.Where(call => call.Kind == CallKind.Write);
+    private static IEnumerable<CoordinationCall> Writes(Lifetime lifetime) =>
+        lifetime.Calls.Where(call => call.Kind == CallKind.Write);
 
-    private Lifetime[] LifetimesOf<T>() where T : CoordinationWorker => [.. _clients.OfType<T>().SelectMany(client => client.Lifetimes)];
+    private Lifetime[] LifetimesOf<T>()
+        where T : CoordinationWorker => [.. _clients.OfType<T>().SelectMany(client => client.Lifetimes)];
 }
 
 /// <summary>The result of checking leases, sessions, locks and quotas.</summary>
 /// <param name="RuleViolations">The first few violations of each rule.</param>
-/// <param name="Counts">How many items of each kind were checked. Each count has a JSON name and a display label.</param>
+/// <param name="Counts">
+/// How many items of each kind were checked. Each count has a JSON name and a display label.
+/// </param>
 /// <param name="Unchecked">The features, such as "leases", that no client could use.</param>
 internal sealed record CoordinationResult(
-    IReadOnlyList<RuleViolation> RuleViolations, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);
+    IReadOnlyList<RuleViolation> RuleViolations,
+    IReadOnlyList<(string Name, string Label, int Count)> Counts,
+    IReadOnlyList<string> Unchecked
+);

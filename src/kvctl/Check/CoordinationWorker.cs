@@ -2,11 +2,15 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>A client of leases, sessions, locks or a quota. Sends one request at a time to the nodes in turn, and records the responses. Not
-/// thread-safe.</summary>
+/// <summary>
+/// A client of leases, sessions, locks or a quota. Sends one request at a time to the nodes in turn, and records the
+/// responses. Not thread-safe.
+/// </summary>
 internal abstract class CoordinationWorker(CheckContext load, int seed)
 {
-    /// <summary>The pause before each request. Pausing keeps the coordination clients' share of the load small.</summary>
+    /// <summary>
+    /// The pause before each request. Pausing keeps the coordination clients' share of the load small.
+    /// </summary>
     private static readonly TimeSpan RequestDelay = TimeSpan.FromMilliseconds(20);
 
     private int _node;
@@ -39,7 +43,10 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     /// <summary>Acquires one lease, session or lock, and uses it until it expires or is released.</summary>
     protected abstract Task UseOneAsync(CancellationToken stop);
 
-    /// <summary>Records a grant. Returns the list in which the caller records all later requests for the same lease, session or lock.</summary>
+    /// <summary>
+    /// Records a grant. Returns the list in which the caller records all later requests for the same lease, session or
+    /// lock.
+    /// </summary>
     protected List<CoordinationCall> Begin(CoordinationCall grant, long ttlMs)
     {
         List<CoordinationCall> calls = [grant];
@@ -58,9 +65,16 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     }
 
     protected Task<CoordinationCall> RenewAsync(long lease, CancellationToken stop) =>
-        SendAsync(new(CallKind.Renewal, HttpMethod.Post, $"/v1/leases/{lease}/keepalive") { GoneErrors = ["lease-not-found"] }, stop);
+        SendAsync(
+            new(CallKind.Renewal, HttpMethod.Post, $"/v1/leases/{lease}/keepalive")
+            {
+                GoneErrors = ["lease-not-found"],
+            },
+            stop
+        );
 
-    protected static long IdOf(JsonElement json, string name) => long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
+    protected static long IdOf(JsonElement json, string name) =>
+        long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
 
     /// <summary>Sends a request once. A request in flight is not cancelled when the run stops.</summary>
     /// <exception cref="OperationCanceledException">The run ended before the request was sent.</exception>
@@ -75,7 +89,10 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         using HttpRequestMessage message = new(request.Method, request.Target);
 
         // Give every write a body, because the HTTP handler may automatically resend a request that has none.
-        message.Content = request.Method == HttpMethod.Get ? null : new StringContent(request.Body, Encoding.UTF8, "application/json");
+        message.Content =
+            request.Method == HttpMethod.Get
+                ? null
+                : new StringContent(request.Body, Encoding.UTF8, "application/json");
         foreach ((string name, string value) in request.Headers)
         {
             message.Headers.Add(name, value);
@@ -84,7 +101,13 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         NodeConnection node = NextNode();
         long sentUs = load.NowUs;
         (bool IsOk, byte[] Body)? response = await node.SendAsync(message);
-        CoordinationCall unknown = new(request.Kind, CallOutcome.Unknown, node.Node.Name, SentUs: sentUs, CompletedUs: load.NowUs);
+        CoordinationCall unknown = new(
+            request.Kind,
+            CallOutcome.Unknown,
+            node.Node.Name,
+            SentUs: sentUs,
+            CompletedUs: load.NowUs
+        );
         try
         {
             return response switch
@@ -94,8 +117,14 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
                 null => unknown,
             };
         }
-        catch (Exception exception) when (exception is JsonException or InvalidOperationException or KeyNotFoundException or FormatException
-            or OverflowException)
+        catch (Exception exception)
+            when (exception
+                    is JsonException
+                        or InvalidOperationException
+                        or KeyNotFoundException
+                        or FormatException
+                        or OverflowException
+            )
         {
             // If the response body is invalid, the outcome is unknown.
             return unknown;
@@ -103,11 +132,16 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     }
 
     private static CallOutcome OutcomeOf(Request request, JsonElement problem) =>
-        request.GoneErrors.Any(name => problem.GetProperty("type").ValueEquals("urn:raftstore:error:" + name)) ? CallOutcome.Gone
-        : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied") ? CallOutcome.NotApplied
+        request.GoneErrors.Any(name => problem.GetProperty("type").ValueEquals("urn:raftstore:error:" + name))
+            ? CallOutcome.Gone
+        : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied")
+            ? CallOutcome.NotApplied
         : CallOutcome.Unknown;
 
-    /// <summary>Picks the next node round-robin. Skips nodes that are in backoff after a failure, unless all nodes are in backoff.</summary>
+    /// <summary>
+    /// Picks the next node round-robin. Skips nodes that are in backoff after a failure, unless all nodes are in
+    /// backoff.
+    /// </summary>
     private NodeConnection NextNode()
     {
         IEnumerable<int> turns = Enumerable.Range(_node + 1, load.Nodes.Count).Select(turn => turn % load.Nodes.Count);

@@ -5,8 +5,13 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>Injects and heals faults, one at a time. Not thread-safe.</summary>
-internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, RaftStoreClient client, Stopwatch clock, TextWriter log)
-    : IDisposable
+internal sealed class FaultDriver(
+    CheckRunOptions options,
+    IReadOnlyList<NodeConnection> nodes,
+    RaftStoreClient client,
+    Stopwatch clock,
+    TextWriter log
+) : IDisposable
 {
     /// <summary>The maximum number of problems in the report.</summary>
     private const int MaxProblems = 50;
@@ -14,7 +19,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>How long the check keeps trying to heal a fault.</summary>
     private static readonly TimeSpan HealTimeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>The time between two connection resets, long enough for the nodes to reconnect and send requests.</summary>
+    /// <summary>
+    /// The time between two connection resets, long enough for the nodes to reconnect and send requests.
+    /// </summary>
     private static readonly TimeSpan ResetInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _aborted = new();
@@ -28,7 +35,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>Times the faults and the pauses between them.</summary>
     public TimeProvider Timers { get; init; } = TimeProvider.System;
 
-    /// <summary>The injected faults and their times. If an injection partly failed, only the successful part is listed.</summary>
+    /// <summary>
+    /// The injected faults and their times. If an injection partly failed, only the successful part is listed.
+    /// </summary>
     public IReadOnlyList<FaultInterval> Spans => _spans;
 
     /// <summary>The greedy client of <see cref="FaultKind.Flood"/>, with the responses that it got.</summary>
@@ -37,9 +46,13 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>The current fault; null if there is none.</summary>
     public string? Now { get; private set; }
 
-    /// <summary>The errors from injecting or healing faults. If there are many errors, only the first ones are listed.</summary>
-    public IEnumerable<string> Problems => _omittedProblems == 0
-        ? _problems : _problems.Append($"and {_omittedProblems} more faults that could not be started or ended");
+    /// <summary>
+    /// The errors from injecting or healing faults. If there are many errors, only the first ones are listed.
+    /// </summary>
+    public IEnumerable<string> Problems =>
+        _omittedProblems == 0
+            ? _problems
+            : _problems.Append($"and {_omittedProblems} more faults that could not be started or ended");
 
     /// <summary>The error if the script failed to inject the first fault; otherwise null.</summary>
     public string? Refusal { get; private set; }
@@ -92,7 +105,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
     private async Task DoAsync(FaultKind kind, CancellationToken stop)
     {
-        (NodeConnection[] victims, NodeConnection[] others) = kind is FaultKind.Zone or FaultKind.ZoneKill ? NextZone() : DrawVictims(kind);
+        (NodeConnection[] victims, NodeConnection[] others) = kind is FaultKind.Zone or FaultKind.ZoneKill
+            ? NextZone()
+            : DrawVictims(kind);
         string what = kind switch
         {
             FaultKind.Zone or FaultKind.ZoneKill => $"{victims[0].Node.Zone} ({Names(victims)})",
@@ -103,36 +118,49 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         };
         long from = NodeConnection.NowUs(clock);
         Now = $"{kind.ToString().ToLowerInvariant()} {what}";
-        (string Node, string? Error)[] results = await (kind switch
-        {
-            FaultKind.Flood => Task.FromResult(Array.ConvertAll(victims, StartFlood)),
-            FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ScriptAsync(victims, "kill", "start"),
-            FaultKind.Pause => ScriptAsync(victims, "pause", "resume"),
-            FaultKind.Partition or FaultKind.Zone => InjectAsync(
-                [.. victims.Select(node => (node, Drop(to: others, from: others))), .. others.Select(node => (node, Drop(to: victims, from: victims)))]),
-            FaultKind.OneWay => InjectAsync([.. victims.Select(node => (node, Drop(to: others, from: [])))]),
-            FaultKind.Delay => InjectAsync([.. victims.Select(node => (node, Delay(others, _random.Next(20, 400))))]),
-            FaultKind.Grey => InjectAsync([(victims[0], Delay(others, _random.Next(100, 300)))]),
-            FaultKind.Stall => InjectAsync([.. victims.Select(node => (node, new FaultChange { StallLogMs = _random.Next(300, 2500) }))]),
-            FaultKind.Reset => ResetAsync(victims[0], others),
-            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
-        });
+        (string Node, string? Error)[] results = await (
+            kind switch
+            {
+                FaultKind.Flood => Task.FromResult(Array.ConvertAll(victims, StartFlood)),
+                FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ScriptAsync(victims, "kill", "start"),
+                FaultKind.Pause => ScriptAsync(victims, "pause", "resume"),
+                FaultKind.Partition or FaultKind.Zone => InjectAsync([
+                    .. victims.Select(node => (node, Drop(to: others, from: others))),
+                    .. others.Select(node => (node, Drop(to: victims, from: victims))),
+                ]),
+                FaultKind.OneWay => InjectAsync([.. victims.Select(node => (node, Drop(to: others, from: [])))]),
+                FaultKind.Delay => InjectAsync([
+                    .. victims.Select(node => (node, Delay(others, _random.Next(20, 400)))),
+                ]),
+                FaultKind.Grey => InjectAsync([(victims[0], Delay(others, _random.Next(100, 300)))]),
+                FaultKind.Stall => InjectAsync([
+                    .. victims.Select(node => (node, new FaultChange { StallLogMs = _random.Next(300, 2500) })),
+                ]),
+                FaultKind.Reset => ResetAsync(victims[0], others),
+                _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
+            }
+        );
         string[] hit = [.. results.Where(one => one.Error is null).Select(one => one.Node)];
         if (hit.Length < results.Length)
         {
             await ReportAsync(
                 $"{Now} could not be done{(hit.Length > 0 ? $" except at {string.Join(", ", hit)}" : string.Empty)}: "
-                + $"{results.First(one => one.Error is not null).Error}");
+                    + $"{results.First(one => one.Error is not null).Error}"
+            );
         }
 
         if (hit.Length > 0)
         {
             using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, Aborted);
 
-            // A slow leader transfers leadership after about five seconds. The fault's duration is random, so that the fault usually outlasts the leadership
-            // transfer, but sometimes ends before or during it.
-            Task lasting = kind == FaultKind.Grey ? PauseAsync(4500, 9000, pause.Token) : PauseAsync(1000, 5000, pause.Token);
-            while (kind == FaultKind.Reset && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting)
+            // A slow leader transfers leadership after about five seconds. The fault's duration is random, so that the
+            // fault usually outlasts the leadership transfer, but sometimes ends before or during it.
+            Task lasting =
+                kind == FaultKind.Grey ? PauseAsync(4500, 9000, pause.Token) : PauseAsync(1000, 5000, pause.Token);
+            while (
+                kind == FaultKind.Reset
+                && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting
+            )
             {
                 await ResetAsync(victims[0], others);
             }
@@ -143,20 +171,32 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         await HealAsync();
         if (hit.Length > 0)
         {
-            _spans.Add(new FaultInterval(kind, hit.Length == results.Length ? what : $"{what} (only at {string.Join(", ", hit)})", from,
-                NodeConnection.NowUs(clock)));
+            _spans.Add(
+                new FaultInterval(
+                    kind,
+                    hit.Length == results.Length ? what : $"{what} (only at {string.Join(", ", hit)})",
+                    from,
+                    NodeConnection.NowUs(clock)
+                )
+            );
         }
 
         Now = null;
     }
 
-    /// <summary>Picks a random minority of the nodes. For a failover fault, the leader is always among the picked nodes. A <see cref="FaultKind.Grey"/> fault
-    /// delays only the leader's messages. A connection reset affects the leader and one other node.</summary>
+    /// <summary>
+    /// Picks a random minority of the nodes. For a failover fault, the leader is always among the picked nodes. A
+    /// <see cref="FaultKind.Grey"/> fault delays only the leader's messages. A connection reset affects the leader and
+    /// one other node.
+    /// </summary>
     private (NodeConnection[] Victims, NodeConnection[] Others) DrawVictims(FaultKind kind)
     {
         NodeConnection[] shuffled = [.. nodes];
         _random.Shuffle(shuffled);
-        if (kind is FaultKind.Failover or FaultKind.Reset or FaultKind.Grey && nodes[0].Leaders?.All is [.., LeaderTerm newest])
+        if (
+            kind is FaultKind.Failover or FaultKind.Reset or FaultKind.Grey
+            && nodes[0].Leaders?.All is [.., LeaderTerm newest]
+        )
         {
             shuffled = [.. shuffled.OrderBy(node => node.Node.Name != newest.Leader)];
         }
@@ -164,10 +204,17 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
         int count = kind == FaultKind.Grey ? 1 : 1 + _random.Next(minority);
 
-        // Learners, including read replicas, do not count towards a quorum. Killing or pausing learners in addition to a minority of the voters still leaves a
-        // quorum.
-        NodeConnection[] more = [.. shuffled[count..].Where(node => kind is FaultKind.Kill or FaultKind.Pause && node.Node.IsLearner && _random.Next(2) == 0)];
-        return kind == FaultKind.Reset ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)])
+        // Learners, including read replicas, do not count towards a quorum. Killing or pausing learners in addition to
+        // a minority of the voters still leaves a quorum.
+        NodeConnection[] more =
+        [
+            .. shuffled[count..]
+                .Where(node =>
+                    kind is FaultKind.Kill or FaultKind.Pause && node.Node.IsLearner && _random.Next(2) == 0
+                ),
+        ];
+        return kind == FaultKind.Reset
+            ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)])
             : ([.. shuffled[..count], .. more], [.. shuffled[count..].Except(more)]);
     }
 
@@ -178,10 +225,15 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         return [(node.Node.Name, await TryAsync(() => client.Faults.ChangeAsync(node.Node.Endpoint, change)))];
     }
 
-    /// <summary>Picks the nodes of one zone. Zones are picked round-robin, so that even a short run covers every zone.</summary>
+    /// <summary>
+    /// Picks the nodes of one zone. Zones are picked round-robin, so that even a short run covers every zone.
+    /// </summary>
     private (NodeConnection[] Victims, NodeConnection[] Others) NextZone()
     {
-        IGrouping<string?, NodeConnection>[] zones = [.. nodes.Where(node => node.Node.Zone is not null).GroupBy(node => node.Node.Zone)];
+        IGrouping<string?, NodeConnection>[] zones =
+        [
+            .. nodes.Where(node => node.Node.Zone is not null).GroupBy(node => node.Node.Zone),
+        ];
         NodeConnection[] victims = [.. zones[_lostZones++ % zones.Length]];
         return (victims, [.. nodes.Except(victims)]);
     }
@@ -215,8 +267,11 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
             if (!didNothing)
             {
                 // A failed injection may have taken partial effect, so it is undone too, but without retries.
-                _undo.Push(($"{verb} {victim.Node.Name}", error is not null,
-                    async () => (await NodeControlScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error));
+                _undo.Push(
+                    ($"{verb} {victim.Node.Name}", error is not null, async () =>
+                        (await NodeControlScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error
+                    )
+                );
             }
 
             results.Add((victim.Node.Name, error));
@@ -236,10 +291,16 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     {
         foreach ((NodeConnection node, _) in faults)
         {
-            _undo.Push(($"the faults of {node.Node.Name}", false, () => TryAsync(() => client.Faults.HealAsync(node.Node.Endpoint))));
+            _undo.Push(
+                ($"the faults of {node.Node.Name}", false, () =>
+                    TryAsync(() => client.Faults.HealAsync(node.Node.Endpoint))
+                )
+            );
         }
 
-        string?[] error = await Task.WhenAll(faults.Select(fault => TryAsync(() => client.Faults.ChangeAsync(fault.Node.Node.Endpoint, fault.Change))));
+        string?[] error = await Task.WhenAll(
+            faults.Select(fault => TryAsync(() => client.Faults.ChangeAsync(fault.Node.Node.Endpoint, fault.Change)))
+        );
         return [.. faults.Select((fault, i) => (fault.Node.Node.Name, error[i]))];
     }
 
@@ -270,17 +331,29 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         }
     }
 
-    private static FaultChange Drop(NodeConnection[] to, NodeConnection[] from)
-        => new() { To = [.. to.Select(node => node.Node.Name)], From = [.. from.Select(node => node.Node.Name)], Drop = true };
+    private static FaultChange Drop(NodeConnection[] to, NodeConnection[] from) =>
+        new()
+        {
+            To = [.. to.Select(node => node.Node.Name)],
+            From = [.. from.Select(node => node.Node.Name)],
+            Drop = true,
+        };
 
     private static FaultChange Delay(NodeConnection[] others, int delayMs)
     {
         string[] names = [.. others.Select(node => node.Node.Name)];
-        return new FaultChange { To = names, From = names, DelayMs = delayMs };
+        return new FaultChange
+        {
+            To = names,
+            From = names,
+            DelayMs = delayMs,
+        };
     }
 
-    private static string Names(NodeConnection[] some) => string.Join(", ", some.Select(node => node.Node.Name).Order(StringComparer.Ordinal));
+    private static string Names(NodeConnection[] some) =>
+        string.Join(", ", some.Select(node => node.Node.Name).Order(StringComparer.Ordinal));
 
     private async Task PauseAsync(int fromMs, int toMs, CancellationToken stop) =>
-        await Task.Delay(TimeSpan.FromMilliseconds(_random.Next(fromMs, toMs)), Timers, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(TimeSpan.FromMilliseconds(_random.Next(fromMs, toMs)), Timers, stop)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

@@ -3,14 +3,19 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. If a node is not ready yet, the check waits for it
-/// until a timeout expires. Not thread-safe.</summary>
+/// <summary>
+/// After the clients have stopped, reads every key on every node and compares the nodes' states. If a node is not ready
+/// yet, the check waits for it until a timeout expires. Not thread-safe.
+/// </summary>
 internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnection> nodes)
 {
     /// <summary>The total timeout for reading the keys and comparing the states.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>The timeout after Ctrl-C. An interrupted command must exit within a minute, and still needs time to delete the run's keys.</summary>
+    /// <summary>
+    /// The timeout after Ctrl-C. An interrupted command must exit within a minute, and still needs time to delete the
+    /// run's keys.
+    /// </summary>
     public static readonly TimeSpan MaxInterruptedTime = TimeSpan.FromSeconds(15);
 
     /// <summary>How many keys to read on each node, at most.</summary>
@@ -31,8 +36,12 @@ internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnecti
     /// <summary>Reads every key on every node and compares the states.</summary>
     /// <param name="reader">The client that reads.</param>
     /// <param name="keys">How many keys there are.</param>
-    /// <param name="maxTime">The total timeout. The reads get at most two thirds of the timeout, and the comparison gets the rest.</param>
-    /// <param name="stop">Cancels the reads and the comparison. After cancellation, the result says that the states were not compared.</param>
+    /// <param name="maxTime">
+    /// The total timeout. The reads get at most two thirds of the timeout, and the comparison gets the rest.
+    /// </param>
+    /// <param name="stop">
+    /// Cancels the reads and the comparison. After cancellation, the result says that the states were not compared.
+    /// </param>
     /// <returns>The result of the comparison. Does not throw on cancellation.</returns>
     public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan maxTime, CancellationToken stop)
     {
@@ -44,7 +53,11 @@ internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnecti
             await ReadEverywhereAsync(reader, Math.Min(keys, MaxKeys), readingOver.Token);
         }
 
-        StateComparison states = await StateComparison.MakeAsync(nodes, problem => ReportAsync($"waiting for equal states: {problem}"), over.Token);
+        StateComparison states = await StateComparison.MakeAsync(
+            nodes,
+            problem => ReportAsync($"waiting for equal states: {problem}"),
+            over.Token
+        );
         if (stop.IsCancellationRequested && states.AreEqual is null)
         {
             Problems.Add($"interrupted while {_waiting ?? "every node was asked"}");
@@ -53,7 +66,10 @@ internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnecti
         return states;
     }
 
-    /// <summary>Reads the keys on every node to detect lost or differing values. An unavailable node does not delay the reads on other nodes.</summary>
+    /// <summary>
+    /// Reads the keys on every node to detect lost or differing values. An unavailable node does not delay the reads on
+    /// other nodes.
+    /// </summary>
     private async Task ReadEverywhereAsync(CheckWorker reader, int keys, CancellationToken stop)
     {
         var left = nodes.ToDictionary(node => node, _ => 0);
@@ -93,5 +109,6 @@ internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnecti
         }
     }
 
-    private static string Names(IEnumerable<NodeConnection> some) => string.Join(", ", some.Select(node => node.Node.Name).Order(StringComparer.Ordinal));
+    private static string Names(IEnumerable<NodeConnection> some) =>
+        string.Join(", ", some.Select(node => node.Node.Name).Order(StringComparer.Ordinal));
 }

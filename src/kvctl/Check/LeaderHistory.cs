@@ -26,11 +26,17 @@ internal sealed class LeaderHistory
         }
     }
 
-    /// <summary>Records the leader and term from the headers of a response. The leader or the term is null if the response lacks that header.</summary>
+    /// <summary>
+    /// Records the leader and term from the headers of a response. The leader or the term is null if the response lacks
+    /// that header.
+    /// </summary>
     public void Learn(string? leader, string? term, long nowUs)
     {
-        if (string.IsNullOrEmpty(leader) || !Digits.TryParse(term, out long number)
-            || number <= Volatile.Read(ref _newestTerm))
+        if (
+            string.IsNullOrEmpty(leader)
+            || !Digits.TryParse(term, out long number)
+            || number <= Volatile.Read(ref _newestTerm)
+        )
         {
             return;
         }

@@ -2,12 +2,20 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Acquires a lock and writes the fencing token to a key named after the lock. After writing, the worker releases the lock or lets it expire. Like a
-/// paused lock holder, the worker keeps writing until fencing rejects a write.</summary>
-/// <param name="usesEtcdApi">True to acquire the lock through etcd's API. It must exclude the workers that use the HTTP API.</param>
-internal sealed class LockWorker(CheckContext load, int seed, string name, bool usesEtcdApi) : CoordinationWorker(load, seed)
+/// <summary>
+/// Acquires a lock and writes the fencing token to a key named after the lock. After writing, the worker releases the
+/// lock or lets it expire. Like a paused lock holder, the worker keeps writing until fencing rejects a write.
+/// </summary>
+/// <param name="usesEtcdApi">
+/// True to acquire the lock through etcd's API. It must exclude the workers that use the HTTP API.
+/// </param>
+internal sealed class LockWorker(CheckContext load, int seed, string name, bool usesEtcdApi)
+    : CoordinationWorker(load, seed)
 {
-    /// <summary>The shortest TTL that the API allows. A short TTL lets a lock expire while its holder is waiting for a response from a paused node.</summary>
+    /// <summary>
+    /// The shortest TTL that the API allows. A short TTL lets a lock expire while its holder is waiting for a response
+    /// from a paused node.
+    /// </summary>
     private const int TtlMs = 1000;
 
     private readonly string _name = Uri.EscapeDataString(name);
@@ -27,12 +35,20 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         EtcdGrants += usesEtcdApi ? 1 : 0;
         List<CoordinationCall> calls = Begin(grant, TtlMs);
         long token = grant.Revision;
-        Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}") { GoneErrors = ["lock-held", "lock-not-held"] };
+        Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}")
+        {
+            GoneErrors = ["lock-held", "lock-not-held"],
+        };
         Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", $"{token}")
         {
             Headers = [("RaftStore-Fence", $"{_name}={token}")],
             GoneErrors = ["fence-failed"],
-            Read = (done, json) => done with { Revision = json.GetProperty("revision").GetInt64(), Replaced = WriteOf(json.GetProperty("prev")) },
+            Read = (done, json) =>
+                done with
+                {
+                    Revision = json.GetProperty("revision").GetInt64(),
+                    Replaced = WriteOf(json.GetProperty("prev")),
+                },
         };
         for (int writes = Random.Next(1, 4); writes > 0; writes--)
         {
@@ -48,27 +64,36 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         do
         {
             calls.Add(await SendAsync(write, stop));
-        }
-        while (calls[^1].Outcome != CallOutcome.Gone);
+        } while (calls[^1].Outcome != CallOutcome.Gone);
     }
 
-    private static (long Token, long Revision)? WriteOf(JsonElement item) => item.ValueKind == JsonValueKind.Null ? null
-        : (long.Parse(item.GetProperty("value").GetBytesFromBase64()), item.GetProperty("modRevision").GetInt64());
+    private static (long Token, long Revision)? WriteOf(JsonElement item) =>
+        item.ValueKind == JsonValueKind.Null
+            ? null
+            : (long.Parse(item.GetProperty("value").GetBytesFromBase64()), item.GetProperty("modRevision").GetInt64());
 
     private static string Base64(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
 
     private Task<CoordinationCall> AcquireAsync(int waitMs, CancellationToken stop)
     {
-        // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same token.
+        // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same
+        // token.
         string body = $$"""{"ttl":"{{TtlMs}}ms","wait":"{{waitMs}}ms"}""";
         Request acquire = new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
         {
-            Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
+            Read = (done, json) =>
+                done with
+                {
+                    Lease = IdOf(json, "lease"),
+                    Revision = json.GetProperty("token").GetInt64(),
+                },
         };
         return SendAsync(acquire, stop);
     }
 
-    /// <summary>Gets a lease, waits for the lock, and reads the token from the lock's key, as a client of etcd would.</summary>
+    /// <summary>
+    /// Gets a lease, waits for the lock, and reads the token from the lock's key, as a client of etcd would.
+    /// </summary>
     /// <returns>The three requests as one grant, or the request that failed.</returns>
     private async Task<CoordinationCall> AcquireWithEtcdAsync(int waitMs, CancellationToken stop)
     {
@@ -79,7 +104,12 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         }
 
         // etcd's API cannot try a lock without waiting, so the timeout also allows for the request itself.
-        Request acquire = new(CallKind.Grant, HttpMethod.Post, "/v3/lock/lock", $$"""{"name":"{{Base64(name)}}","lease":"{{lease.Lease}}"}""")
+        Request acquire = new(
+            CallKind.Grant,
+            HttpMethod.Post,
+            "/v3/lock/lock",
+            $$"""{"name":"{{Base64(name)}}","lease":"{{lease.Lease}}"}"""
+        )
         {
             Headers = [("Grpc-Timeout", $"{waitMs + 250}m")],
         };
@@ -95,6 +125,12 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
             Read = (done, json) => done with { Revision = IdOf(json.GetProperty("kvs")[0], "create_revision") },
         };
         CoordinationCall token = await SendAsync(readToken, stop);
-        return locked with { Outcome = token.Outcome, SentUs = lease.SentUs, Lease = lease.Lease, Revision = token.Revision };
+        return locked with
+        {
+            Outcome = token.Outcome,
+            SentUs = lease.SentUs,
+            Lease = lease.Lease,
+            Revision = token.Revision,
+        };
     }
 }

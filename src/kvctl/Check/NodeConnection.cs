@@ -10,16 +10,23 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Sends operations to one node and records its exact responses. Never retries and never fails over, because the check needs the outcome of each
-/// individual request. Thread-safe.</summary>
+/// <summary>
+/// Sends operations to one node and records its exact responses. Never retries and never fails over, because the check
+/// needs the outcome of each individual request. Thread-safe.
+/// </summary>
 internal sealed class NodeConnection : IDisposable
 {
     private readonly HttpClient _http;
     private readonly Stopwatch _clock;
     private int _inFlight;
 
-    public NodeConnection(CheckTargetNode node, Stopwatch clock, TimeSpan timeout, SslClientAuthenticationOptions? tls = null,
-        AuthenticationHeaderValue? authorization = null)
+    public NodeConnection(
+        CheckTargetNode node,
+        Stopwatch clock,
+        TimeSpan timeout,
+        SslClientAuthenticationOptions? tls = null,
+        AuthenticationHeaderValue? authorization = null
+    )
     {
         Node = node;
         _clock = clock;
@@ -43,7 +50,10 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>The stopwatch's elapsed time in microseconds.</summary>
     public static long NowUs(Stopwatch clock) => clock.Elapsed.Ticks / TimeSpan.TicksPerMicrosecond;
 
-    /// <summary>Sends an operation and returns it with its timestamps and outcome. The outcome of a cancelled request is unknown.</summary>
+    /// <summary>
+    /// Sends an operation and returns it with its timestamps and outcome. The outcome of a cancelled request is
+    /// unknown.
+    /// </summary>
     public async Task<Operation> RunAsync(Operation operation, CancellationToken stop = default)
     {
         using HttpRequestMessage request = Build(operation);
@@ -52,7 +62,11 @@ internal sealed class NodeConnection : IDisposable
         Operation ended;
         try
         {
-            using HttpResponseMessage response = await _http.SendAsync(request, HttpCompletionOption.ResponseContentRead, stop);
+            using HttpResponseMessage response = await _http.SendAsync(
+                request,
+                HttpCompletionOption.ResponseContentRead,
+                stop
+            );
             byte[] body = await response.Content.ReadAsByteArrayAsync(stop);
             Leaders?.Learn(HeaderOf(response, "RaftStore-Leader"), HeaderOf(response, "RaftStore-Term"), NowUs(_clock));
             ended = Read(operation, response, body);
@@ -63,7 +77,8 @@ internal sealed class NodeConnection : IDisposable
             BackoffUntilUs = NowUs(_clock) + 200_000;
             ended = operation with { Outcome = OperationOutcome.NotApplied };
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
             BackoffUntilUs = NowUs(_clock) + 500_000;
             ended = operation with { Outcome = OperationOutcome.Unknown };
@@ -73,10 +88,15 @@ internal sealed class NodeConnection : IDisposable
             Interlocked.Decrement(ref _inFlight);
         }
 
-        return ended with { CompletedAt = NowUs(_clock) };
+        return ended with
+        {
+            CompletedAt = NowUs(_clock),
+        };
     }
 
-    /// <summary>Sends an arbitrary request. Returns a success flag and the response body, or null if there is no response.</summary>
+    /// <summary>
+    /// Sends an arbitrary request. Returns a success flag and the response body, or null if there is no response.
+    /// </summary>
     public async Task<(bool IsOk, byte[] Body)?> SendAsync(HttpRequestMessage request)
     {
         try
@@ -84,7 +104,8 @@ internal sealed class NodeConnection : IDisposable
             using HttpResponseMessage response = await _http.SendAsync(request);
             return (response.StatusCode == HttpStatusCode.OK, await response.Content.ReadAsByteArrayAsync());
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
             return null;
         }
@@ -96,11 +117,18 @@ internal sealed class NodeConnection : IDisposable
     {
         try
         {
-            using HttpResponseMessage response = await _http.GetAsync(new Uri(path, UriKind.Relative), cancellationToken);
-            return response.IsSuccessStatusCode ? Parse(await response.Content.ReadAsByteArrayAsync(cancellationToken), type) : null;
+            using HttpResponseMessage response = await _http.GetAsync(
+                new Uri(path, UriKind.Relative),
+                cancellationToken
+            );
+            return response.IsSuccessStatusCode
+                ? Parse(await response.Content.ReadAsByteArrayAsync(cancellationToken), type)
+                : null;
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException or JsonException
-            || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or IOException or JsonException
+                || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested)
+            )
         {
             return null;
         }
@@ -120,11 +148,20 @@ internal sealed class NodeConnection : IDisposable
         HttpRequestMessage request = operation.Kind switch
         {
             OperationKind.Get => new HttpRequestMessage(HttpMethod.Get, $"{key}?{at}"),
-            OperationKind.Range => new HttpRequestMessage(HttpMethod.Get,
-                $"/v1/kv?start={Uri.EscapeDataString(operation.Key)}&end={Uri.EscapeDataString(operation.End!)}&{at}"),
-            OperationKind.Put => new HttpRequestMessage(HttpMethod.Put, key) { Content = new ByteArrayContent(Encoding.UTF8.GetBytes(operation.Value!)) },
-            // If a pooled connection is dead, the handler automatically resends a request that has no content. Empty content prevents that.
-            OperationKind.Delete => new HttpRequestMessage(HttpMethod.Delete, key) { Content = new ByteArrayContent([]) },
+            OperationKind.Range => new HttpRequestMessage(
+                HttpMethod.Get,
+                $"/v1/kv?start={Uri.EscapeDataString(operation.Key)}&end={Uri.EscapeDataString(operation.End!)}&{at}"
+            ),
+            OperationKind.Put => new HttpRequestMessage(HttpMethod.Put, key)
+            {
+                Content = new ByteArrayContent(Encoding.UTF8.GetBytes(operation.Value!)),
+            },
+            // If a pooled connection is dead, the handler automatically resends a request that has no content. Empty
+            // content prevents that.
+            OperationKind.Delete => new HttpRequestMessage(HttpMethod.Delete, key)
+            {
+                Content = new ByteArrayContent([]),
+            },
             _ => throw new ArgumentOutOfRangeException(nameof(operation), operation.Kind, "Not sent by a check."),
         };
         Precondition condition = operation.Condition;
@@ -134,8 +171,11 @@ internal sealed class NodeConnection : IDisposable
         }
         else if (!condition.IsNone)
         {
-            request.Headers.IfMatch.Add(condition.IsExists
-                ? EntityTagHeaderValue.Any : new EntityTagHeaderValue($"\"{condition.Revision.ToString()}\""));
+            request.Headers.IfMatch.Add(
+                condition.IsExists
+                    ? EntityTagHeaderValue.Any
+                    : new EntityTagHeaderValue($"\"{condition.Revision.ToString()}\"")
+            );
         }
 
         return request;
@@ -145,7 +185,10 @@ internal sealed class NodeConnection : IDisposable
     private static bool IsTransaction(Operation operation) =>
         operation.Kind == OperationKind.Put && !operation.Condition.IsNone && (operation.Value![^1] - '0') % 2 == 0;
 
-    /// <summary>Builds a transaction for a conditional put. The condition becomes a comparison, and the failure branch reads the key.</summary>
+    /// <summary>
+    /// Builds a transaction for a conditional put. The condition becomes a comparison, and the failure branch reads the
+    /// key.
+    /// </summary>
     private static HttpRequestMessage BuildTransaction(Operation operation)
     {
         byte[] key = Encoding.UTF8.GetBytes(operation.Key);
@@ -153,14 +196,23 @@ internal sealed class NodeConnection : IDisposable
             ? new("modRevision", "=", JsonElement.Parse(operation.Condition.Revision.ToString())) { Key = key }
             : new("exists", "=", JsonElement.Parse(operation.Condition.IsExists ? "true" : "false")) { Key = key };
         var transaction = new TransactionRequest(
-            [compare], Success: [new(Put: new(key, Encoding.UTF8.GetBytes(operation.Value!)))], Failure: [new(Get: new() { Key = key })]);
+            [compare],
+            Success: [new(Put: new(key, Encoding.UTF8.GetBytes(operation.Value!)))],
+            Failure: [new(Get: new() { Key = key })]
+        );
         string body = JsonSerializer.Serialize(transaction, ApiJson.Default.TransactionRequest);
-        return new HttpRequestMessage(HttpMethod.Post, "/v1/txn") { Content = new StringContent(body, new MediaTypeHeaderValue("application/json")) };
+        return new HttpRequestMessage(HttpMethod.Post, "/v1/txn")
+        {
+            Content = new StringContent(body, new MediaTypeHeaderValue("application/json")),
+        };
     }
 
     private static Operation Read(Operation operation, HttpResponseMessage response, byte[] body)
     {
-        bool isGetOfNothing = operation.Kind == OperationKind.Get && response.StatusCode == HttpStatusCode.NotFound && RevisionOf(response) >= 0;
+        bool isGetOfNothing =
+            operation.Kind == OperationKind.Get
+            && response.StatusCode == HttpStatusCode.NotFound
+            && RevisionOf(response) >= 0;
         if (response.StatusCode == HttpStatusCode.PreconditionFailed && operation.IsWrite)
         {
             return operation with { Changed = false, Revision = RevisionOf(response), ModRevision = TagOf(response) };
@@ -168,7 +220,11 @@ internal sealed class NodeConnection : IDisposable
 
         if (response.StatusCode != HttpStatusCode.OK && !isGetOfNothing)
         {
-            return operation with { Outcome = operation.IsWrite && !SaysNotApplied(body) ? OperationOutcome.Unknown : OperationOutcome.NotApplied };
+            return operation with
+            {
+                Outcome =
+                    operation.IsWrite && !SaysNotApplied(body) ? OperationOutcome.Unknown : OperationOutcome.NotApplied,
+            };
         }
 
         try
@@ -179,11 +235,15 @@ internal sealed class NodeConnection : IDisposable
                 {
                     Revision = RevisionOf(response),
                     Value = isGetOfNothing ? null : Encoding.UTF8.GetString(body),
-                    ModRevision = isGetOfNothing ? 0 : TagOf(response)
+                    ModRevision = isGetOfNothing ? 0 : TagOf(response),
                 },
                 OperationKind.Range => ReadRange(operation, response, body),
                 OperationKind.Put when IsTransaction(operation) => ReadTransaction(operation, body),
-                OperationKind.Put => operation with { Changed = true, Revision = Parse(body, ApiJson.Default.PutKeyResponse).Revision },
+                OperationKind.Put => operation with
+                {
+                    Changed = true,
+                    Revision = Parse(body, ApiJson.Default.PutKeyResponse).Revision,
+                },
                 _ => ReadDelete(operation, body),
             };
         }
@@ -200,13 +260,18 @@ internal sealed class NodeConnection : IDisposable
         return operation with { Changed = result.Deleted > 0, Revision = result.Revision };
     }
 
-    private static Operation ReadTransaction(Operation operation, byte[] body) => Parse(body, ApiJson.Default.TransactionResponse) switch
-    {
-        { Succeeded: true } result => operation with { Changed = true, Revision = result.Revision },
-        { Responses: [{ Get.Items: ([] or [not null]) and var items }] } result =>
-            operation with { Changed = false, Revision = result.Revision, ModRevision = items is [var item] ? item.ModRevision : 0 },
-        _ => throw new JsonException("The failure branch has no result."),
-    };
+    private static Operation ReadTransaction(Operation operation, byte[] body) =>
+        Parse(body, ApiJson.Default.TransactionResponse) switch
+        {
+            { Succeeded: true } result => operation with { Changed = true, Revision = result.Revision },
+            { Responses: [{ Get.Items: ([] or [not null]) and var items }] } result => operation with
+            {
+                Changed = false,
+                Revision = result.Revision,
+                ModRevision = items is [var item] ? item.ModRevision : 0,
+            },
+            _ => throw new JsonException("The failure branch has no result."),
+        };
 
     private static Operation ReadRange(Operation operation, HttpResponseMessage response, byte[] body)
     {
@@ -217,15 +282,26 @@ internal sealed class NodeConnection : IDisposable
         }
 
         RangeReadItem[] items =
-            [.. page.Items.Select(item =>
-                new RangeReadItem(Encoding.UTF8.GetString(item.Key.Span), Encoding.UTF8.GetString(item.Value.Span), item.ModRevision))];
+        [
+            .. page.Items.Select(item => new RangeReadItem(
+                Encoding.UTF8.GetString(item.Key.Span),
+                Encoding.UTF8.GetString(item.Value.Span),
+                item.ModRevision
+            )),
+        ];
 
         // A truncated page covers the range only up to its last key.
         string? end = page.More && items.Length > 0 ? items[^1].Key + "\0" : operation.End;
-        return operation with { Items = items, End = end, Revision = operation.AtRevision >= 0 ? RevisionOf(response) : page.Revision };
+        return operation with
+        {
+            Items = items,
+            End = end,
+            Revision = operation.AtRevision >= 0 ? RevisionOf(response) : page.Revision,
+        };
     }
 
-    private static T Parse<T>(byte[] body, JsonTypeInfo<T> type) => JsonSerializer.Deserialize(body, type) ?? throw new JsonException("The body is null.");
+    private static T Parse<T>(byte[] body, JsonTypeInfo<T> type) =>
+        JsonSerializer.Deserialize(body, type) ?? throw new JsonException("The body is null.");
 
     /// <summary>True if the body of an error says that the write was not applied.</summary>
     public static bool SaysNotApplied(byte[] body)
@@ -247,6 +323,8 @@ internal sealed class NodeConnection : IDisposable
         Digits.TryParse(HeaderOf(response, "RaftStore-Revision"), out long revision) ? revision : -1;
 
     private static long TagOf(HttpResponseMessage response) =>
-        response.Headers.ETag is { } tag && long.TryParse(tag.Tag.Trim('"'), NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
-            ? revision : -1;
+        response.Headers.ETag is { } tag
+        && long.TryParse(tag.Tag.Trim('"'), NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+            ? revision
+            : -1;
 }

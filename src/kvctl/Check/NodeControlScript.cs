@@ -13,8 +13,13 @@ internal static class NodeControlScript
     /// <summary>The script's exit code when it rejects a command without doing anything.</summary>
     private const int Refused = 2;
 
-    /// <summary>Runs the script directly if it is executable, otherwise with bash. The node's address is passed in an environment variable.</summary>
-    /// <returns>The error message (null on success), and a flag that is true if the script definitely changed nothing.</returns>
+    /// <summary>
+    /// Runs the script directly if it is executable, otherwise with bash. The node's address is passed in an
+    /// environment variable.
+    /// </summary>
+    /// <returns>
+    /// The error message (null on success), and a flag that is true if the script definitely changed nothing.
+    /// </returns>
     public static async Task<(string? Error, bool DidNothing)> RunAsync(string path, string verb, CheckTargetNode node)
     {
         string called = $"{path} {verb} {node.Name}";
@@ -26,10 +31,16 @@ internal static class NodeControlScript
             string error = await process.StandardError.ReadToEndAsync();
             await output;
             await process.WaitForExitAsync();
-            string message = string.Join(' ', error.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));
+            string message = string.Join(
+                ' ',
+                error.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+            );
             return process.ExitCode == 0
                 ? (null, false)
-                : ($"{called}: {(message.Length > 0 ? TerminalEscaper.Line(message) : $"exit code {process.ExitCode}")}", process.ExitCode == Refused);
+                : (
+                    $"{called}: {(message.Length > 0 ? TerminalEscaper.Line(message) : $"exit code {process.ExitCode}")}",
+                    process.ExitCode == Refused
+                );
         }
         catch (Win32Exception exception)
         {
@@ -55,14 +66,20 @@ internal static class NodeControlScript
     }
 
     private static Process Start(string file, string[] arguments, CheckTargetNode node) =>
-        Process.Start(new ProcessStartInfo(file, arguments)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            RedirectStandardInput = true,
-            Environment = { ["RAFTSTORE_NODE_ADDRESS"] = node.Endpoint.Authority },
-        })!;
+        Process.Start(
+            new ProcessStartInfo(file, arguments)
+            {
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+                RedirectStandardInput = true,
+                Environment = { ["RAFTSTORE_NODE_ADDRESS"] = node.Endpoint.Authority },
+            }
+        )!;
 
     private static bool IsExecutable(string path) =>
-        !OperatingSystem.IsWindows() && (File.GetUnixFileMode(path) & (UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute)) != 0;
+        !OperatingSystem.IsWindows()
+        && (
+            File.GetUnixFileMode(path)
+            & (UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute)
+        ) != 0;
 }

@@ -3,10 +3,13 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>A client that writes, moves and deletes keys under a prefix. The prefix's quota is too small to hold all the keys. After each write, the worker
-/// reads the quota's usage, and lists the prefix at the same revision.</summary>
+/// <summary>
+/// A client that writes, moves and deletes keys under a prefix. The prefix's quota is too small to hold all the keys.
+/// After each write, the worker reads the quota's usage, and lists the prefix at the same revision.
+/// </summary>
 /// <param name="number">The client's number, which gives each client its own range of sequence numbers.</param>
-internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, int number) : CoordinationWorker(load, seed)
+internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, int number)
+    : CoordinationWorker(load, seed)
 {
     private const int Keys = 8;
     private const int MaxValueBytes = 400;
@@ -16,36 +19,68 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
     public List<CoordinationCall> Calls { get; } = [];
 
     /// <summary>The size of the quota: enough for about half of the keys.</summary>
-    public static long MaxBytesOf(string prefix) => Keys / 2 * (Encoding.UTF8.GetByteCount(prefix) + (MaxValueBytes / 2));
+    public static long MaxBytesOf(string prefix) =>
+        Keys / 2 * (Encoding.UTF8.GetByteCount(prefix) + (MaxValueBytes / 2));
 
     protected override async Task UseOneAsync(CancellationToken stop)
     {
-        Calls.Add(await SendAsync(NextWrite() with { GoneErrors = ["prefix-quota-reached"] }, stop) with { Sequence = _sequence });
-        long? reportedBytes = null;
-        CoordinationCall usage = await SendAsync(new(CallKind.Read, HttpMethod.Get, "/v1/quotas")
-        {
-            Read = (done, json) =>
+        Calls.Add(
+            await SendAsync(NextWrite() with { GoneErrors = ["prefix-quota-reached"] }, stop) with
             {
-                PrefixQuotaList list = json.Deserialize(ApiJson.Default.PrefixQuotaList)!;
-                reportedBytes = list.Quotas.FirstOrDefault(quota => quota.Prefix == prefix)?.UsedBytes;
-                return done with { Revision = list.Revision };
+                Sequence = _sequence,
+            }
+        );
+        long? reportedBytes = null;
+        CoordinationCall usage = await SendAsync(
+            new(CallKind.Read, HttpMethod.Get, "/v1/quotas")
+            {
+                Read = (done, json) =>
+                {
+                    PrefixQuotaList list = json.Deserialize(ApiJson.Default.PrefixQuotaList)!;
+                    reportedBytes = list.Quotas.FirstOrDefault(quota => quota.Prefix == prefix)?.UsedBytes;
+                    return done with { Revision = list.Revision };
+                },
             },
-        }, stop);
+            stop
+        );
         if (usage.IsDone)
         {
-            Calls.Add(await SendAsync(new(CallKind.Read, HttpMethod.Get, $"/v1/kv?prefix={Uri.EscapeDataString(prefix)}&revision={usage.Revision}")
-            {
-                Read = (done, json) => done with { Revision = usage.Revision, Quota = ReadingOf(reportedBytes, json.GetProperty("items")) },
-            }, stop));
+            Calls.Add(
+                await SendAsync(
+                    new(
+                        CallKind.Read,
+                        HttpMethod.Get,
+                        $"/v1/kv?prefix={Uri.EscapeDataString(prefix)}&revision={usage.Revision}"
+                    )
+                    {
+                        Read = (done, json) =>
+                            done with
+                            {
+                                Revision = usage.Revision,
+                                Quota = ReadingOf(reportedBytes, json.GetProperty("items")),
+                            },
+                    },
+                    stop
+                )
+            );
         }
     }
 
     private static QuotaUsageObservation ReadingOf(long? reportedBytes, JsonElement items)
     {
         (byte[] Key, byte[] Value)[] listed =
-            [.. items.EnumerateArray().Select(item => (item.GetProperty("key").GetBytesFromBase64(), item.GetProperty("value").GetBytesFromBase64()))];
-        return new QuotaUsageObservation(reportedBytes, listed.Sum(item => item.Key.Length + item.Value.Length),
-            [.. listed.Select(item => long.Parse(item.Value))]);
+        [
+            .. items
+                .EnumerateArray()
+                .Select(item =>
+                    (item.GetProperty("key").GetBytesFromBase64(), item.GetProperty("value").GetBytesFromBase64())
+                ),
+        ];
+        return new QuotaUsageObservation(
+            reportedBytes,
+            listed.Sum(item => item.Key.Length + item.Value.Length),
+            [.. listed.Select(item => long.Parse(item.Value))]
+        );
     }
 
     private Request NextWrite()

@@ -4,7 +4,10 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>The watches of a run. One watch may use any endpoint, and each learner (including read replicas) has a watch of its own.</summary>
+/// <summary>
+/// The watches of a run. One watch may use any endpoint, and each learner (including read replicas) has a watch of its
+/// own.
+/// </summary>
 internal sealed class WatchChecks : IDisposable
 {
     private readonly List<RaftStoreClient> _clients = [];
@@ -24,7 +27,8 @@ internal sealed class WatchChecks : IDisposable
     public int Count => _watches[0].Checker.Count;
 
     /// <summary>Why watches ended early.</summary>
-    public IEnumerable<string> Problems => _watches.Where(watch => watch.Checker.Problem is not null).Select(watch => watch.Where + watch.Checker.Problem);
+    public IEnumerable<string> Problems =>
+        _watches.Where(watch => watch.Checker.Problem is not null).Select(watch => watch.Where + watch.Checker.Problem);
 
     /// <summary>Starts all watches after the current revision.</summary>
     public async Task BeginAsync(CancellationToken cancellationToken)
@@ -35,10 +39,15 @@ internal sealed class WatchChecks : IDisposable
 
     /// <inheritdoc cref="WatchEventChecker.EndAsync"/>
     public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan maxTime) =>
-    [
-        .. (await Task.WhenAll(_watches.Select(async watch => (await watch.Checker.EndAsync(history, maxTime)).Select(error => watch.Where + error))))
-            .SelectMany(errors => errors),
-    ];
+        [
+            .. (
+                await Task.WhenAll(
+                    _watches.Select(async watch =>
+                        (await watch.Checker.EndAsync(history, maxTime)).Select(error => watch.Where + error)
+                    )
+                )
+            ).SelectMany(errors => errors),
+        ];
 
     /// <inheritdoc/>
     public void Dispose()

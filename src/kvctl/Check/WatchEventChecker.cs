@@ -4,8 +4,10 @@ using Operation = RaftStore.Verification.Operations.Operation;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Watches the keys of a run, and compares the events with the history. Every acknowledged write must appear once, and every value must come from a
-/// client.</summary>
+/// <summary>
+/// Watches the keys of a run, and compares the events with the history. Every acknowledged write must appear once, and
+/// every value must come from a client.
+/// </summary>
 internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) : IDisposable
 {
     /// <summary>The maximum number of errors in the report.</summary>
@@ -39,7 +41,12 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
     /// <returns>The errors; empty if the events match the history.</returns>
     public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan maxTime)
     {
-        Operation[] writes = [.. history.Where(operation => operation is { IsWrite: true, Outcome: OperationOutcome.Ok, Changed: true, Revision: > 0 })];
+        Operation[] writes =
+        [
+            .. history.Where(operation =>
+                operation is { IsWrite: true, Outcome: OperationOutcome.Ok, Changed: true, Revision: > 0 }
+            ),
+        ];
         long last = writes.Length == 0 ? 0 : writes.Max(write => write.Revision);
         using var over = new CancellationTokenSource(maxTime);
         while (Volatile.Read(ref _newest) < last && !_watching.IsCompleted && !over.IsCancellationRequested)
@@ -70,12 +77,14 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
             }
             else if (value != expected)
             {
-                yield return
-                    $"the watch showed {value ?? "a deletion"} at revision {write.Revision} of {write.Key}, not {expected ?? "a deletion"}";
+                yield return $"the watch showed {value ?? "a deletion"} at revision {write.Revision} of {write.Key}, not {expected ?? "a deletion"}";
             }
         }
 
-        HashSet<(string, string?)> written = [.. history.Where(operation => operation.Kind == OperationKind.Put).Select(put => (put.Key, put.Value))];
+        HashSet<(string, string?)> written =
+        [
+            .. history.Where(operation => operation.Kind == OperationKind.Put).Select(put => (put.Key, put.Value)),
+        ];
         foreach (((long revision, string key), string? value) in _seen)
         {
             if (value is null || written.Contains((key, value)))
@@ -91,7 +100,13 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
     {
         try
         {
-            await foreach (WatchUpdate update in client.WatchAsync(KeyRange.Prefix(prefix), new WatchOptions { FromRevision = from }, _stop.Token))
+            await foreach (
+                WatchUpdate update in client.WatchAsync(
+                    KeyRange.Prefix(prefix),
+                    new WatchOptions { FromRevision = from },
+                    _stop.Token
+                )
+            )
             {
                 if (update.Revision <= _newest)
                 {
@@ -101,7 +116,8 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
 
                 foreach (KeyChange change in update.Changes)
                 {
-                    string? value = change.Kind == KeyChangeKind.Put ? Encoding.UTF8.GetString(change.Entry.Value.Span) : null;
+                    string? value =
+                        change.Kind == KeyChangeKind.Put ? Encoding.UTF8.GetString(change.Entry.Value.Span) : null;
                     string key = Encoding.UTF8.GetString(change.Entry.Key.Span);
                     if (!key.StartsWith(_ignoredPrefix))
                     {

@@ -7,7 +7,10 @@ namespace RaftStore.Kvctl.Contexts;
 internal static class ContextCommand
 {
     public static Command Create() =>
-        new("context", "Manages contexts, which are saved clusters. Without --endpoints or KVCTL_ENDPOINTS, kvctl uses the current one.")
+        new(
+            "context",
+            "Manages contexts, which are saved clusters. Without --endpoints or KVCTL_ENDPOINTS, kvctl uses the current one."
+        )
         {
             CreateAdd(),
             CreateChange("use", "Sets the current context.", Use),
@@ -18,8 +21,13 @@ internal static class ContextCommand
     private static Command CreateAdd()
     {
         TextArgument name = Name();
-        var command = new Command("add",
-            "Saves --endpoints as a context, with the cluster's id if it responds. The first context becomes the current one.") { name };
+        var command = new Command(
+            "add",
+            "Saves --endpoints as a context, with the cluster's id if it responds. The first context becomes the current one."
+        )
+        {
+            name,
+        };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             if (!session.HasExplicitEndpoints || session.IsContext)
@@ -30,18 +38,26 @@ internal static class ContextCommand
             ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
             if (view.ForeignNodes.Count > 0)
             {
-                throw new UsageException($"{view.ForeignNodes[0].Address} belongs to another cluster, {view.ForeignNodes[0].ClusterId}; nothing was saved");
+                throw new UsageException(
+                    $"{view.ForeignNodes[0].Address} belongs to another cluster, {view.ForeignNodes[0].ClusterId}; nothing was saved"
+                );
             }
 
             string added = name.GetValue(session);
             ContextFile file = ContextFile.Read(session.Io);
-            string endpoints = string.Join(',', session.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)));
+            string endpoints = string.Join(
+                ',',
+                session.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority))
+            );
             string? caFile = session.CaFile is { } path ? Path.GetFullPath(path) : null;
             file.Set(added, new SavedContext(endpoints, view.ClusterId, caFile));
             file.Current ??= added;
             file.Save();
-            session.Note(view.ClusterId is { } id
-                ? $"saved {added}: cluster {id}" : $"saved {added} without the cluster's id, because no node responded; add it again later to save the id");
+            session.Note(
+                view.ClusterId is { } id
+                    ? $"saved {added}: cluster {id}"
+                    : $"saved {added} without the cluster's id, because no node responded; add it again later to save the id"
+            );
             return ExitCode.Ok;
         });
         return command;
@@ -55,7 +71,12 @@ internal static class ContextCommand
             ContextFile file = ContextFile.Read(session.Io);
             if (session.IsJson)
             {
-                session.Print(Json.Line(new(file.Current, file.Names.ToDictionary(name => name, file.Get)), ContextJson.Default.ContextListOutput));
+                session.Print(
+                    Json.Line(
+                        new(file.Current, file.Names.ToDictionary(name => name, file.Get)),
+                        ContextJson.Default.ContextListOutput
+                    )
+                );
             }
             else if (file.Names.Count == 0)
             {
@@ -63,13 +84,19 @@ internal static class ContextCommand
             }
             else
             {
-                TablePrinter.Print(session.Io, ["name", "in use", "cluster", "endpoints"], file.Names.Select(name => new[]
-                {
-                    name,
-                    name == file.Current ? "yes" : "",
-                    file.Get(name).ClusterId ?? "any",
-                    file.Get(name).Endpoints.Replace(",", ", "),
-                }));
+                TablePrinter.Print(
+                    session.Io,
+                    ["name", "in use", "cluster", "endpoints"],
+                    file.Names.Select(name =>
+                        new[]
+                        {
+                            name,
+                            name == file.Current ? "yes" : "",
+                            file.Get(name).ClusterId ?? "any",
+                            file.Get(name).Endpoints.Replace(",", ", "),
+                        }
+                    )
+                );
             }
 
             return Task.FromResult(ExitCode.Ok);
@@ -77,7 +104,10 @@ internal static class ContextCommand
         return command;
     }
 
-    /// <summary>Creates a command that changes one context. The command prints the message that the <paramref name="change"/> callback returns.</summary>
+    /// <summary>
+    /// Creates a command that changes one context. The command prints the message that the <paramref name="change"/>
+    /// callback returns.
+    /// </summary>
     private static Command CreateChange(string verb, string description, Func<ContextFile, string, string> change)
     {
         TextArgument name = Name();
@@ -90,7 +120,9 @@ internal static class ContextCommand
             session.Note(done);
             if (file.Current is not null && session.Io.Environment("KVCTL_ENDPOINTS") is { Length: > 0 })
             {
-                session.Note("KVCTL_ENDPOINTS is set and takes precedence: unset it, or name the cluster with --context");
+                session.Note(
+                    "KVCTL_ENDPOINTS is set and takes precedence: unset it, or name the cluster with --context"
+                );
             }
 
             return Task.FromResult(ExitCode.Ok);

@@ -5,6 +5,9 @@ namespace RaftStore.Kvctl.Contexts;
 
 internal sealed record ContextListOutput(string? Current, Dictionary<string, SavedContext> Contexts);
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(ContextListOutput))]
 internal sealed partial class ContextJson : JsonSerializerContext;

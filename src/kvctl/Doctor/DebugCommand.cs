@@ -10,8 +10,11 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Doctor;
 
 /// <summary><c>kvctl debug bundle</c>: saves a cluster's diagnostics in one archive, for a bug report.</summary>
-/// <remarks>The bundle must not contain keys, values or secrets. The bundle is built only from a fixed list of safe endpoints, never from logs, flags, the
-/// environment or accounts. Status responses are parsed and serialized again, which drops any field that a newer server adds.</remarks>
+/// <remarks>
+/// The bundle must not contain keys, values or secrets. The bundle is built only from a fixed list of safe endpoints,
+/// never from logs, flags, the environment or accounts. Status responses are parsed and serialized again, which drops
+/// any field that a newer server adds.
+/// </remarks>
 internal static class DebugCommand
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -21,12 +24,25 @@ internal static class DebugCommand
 
     public static Command Create()
     {
-        var file = new OptionalArgument("FILE",
-            "The archive to create, or - for standard output. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten.");
-        var bundle = new Command("bundle", "Saves an archive for a bug report. It has the findings of doctor, and each member's status, settings and metrics. "
-            + "The archive holds no keys, values, accounts or secrets. It does hold the members' names and addresses. It needs no quorum.") { file };
-        bundle.SetAction(isWrite: false, (session, cancellationToken) => RunAsync(
-            session, file.GetValue(session) ?? $"raftstore-debug-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tar.gz", cancellationToken));
+        var file = new OptionalArgument(
+            "FILE",
+            "The archive to create, or - for standard output. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten."
+        );
+        var bundle = new Command(
+            "bundle",
+            "Saves an archive for a bug report. It has the findings of doctor, and each member's status, settings and metrics. "
+                + "The archive holds no keys, values, accounts or secrets. It does hold the members' names and addresses. It needs no quorum."
+        )
+        {
+            file,
+        };
+        bundle.SetAction(isWrite: false, (session, cancellationToken) =>
+            RunAsync(
+                session,
+                file.GetValue(session) ?? $"raftstore-debug-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tar.gz",
+                cancellationToken
+            )
+        );
         return new Command("debug", "Collects diagnostics for a bug report.") { bundle };
     }
 
@@ -46,10 +62,16 @@ internal static class DebugCommand
 
         view = new ClusterView(view.ClusterId, view.Cluster, [.. view.Rows.Select(Redact)], view.ForeignNodes);
         DoctorReport diagnosis = new(view);
-        using HttpClient http = new(DirectHandler.Create(session.Tls)) { Timeout = session.Timeout, MaxResponseContentBufferSize = MaxResponseBytes };
+        using HttpClient http = new(DirectHandler.Create(session.Tls))
+        {
+            Timeout = session.Timeout,
+            MaxResponseContentBufferSize = MaxResponseBytes,
+        };
         http.DefaultRequestHeaders.Authorization = session.Authorization;
         BundleFile[][] ofNodes = await Task.WhenAll(
-            view.Rows.Where(row => row.Status is not null).Select((node, index) => ReadNodeAsync(http, node, index + 1, cancellationToken)));
+            view.Rows.Where(row => row.Status is not null)
+                .Select((node, index) => ReadNodeAsync(http, node, index + 1, cancellationToken))
+        );
         BundleFile[] parts =
         [
             new("doctor.txt", diagnosis.ToText(int.MaxValue)),
@@ -57,8 +79,11 @@ internal static class DebugCommand
             new("cluster.json", view.Cluster is null ? null : Json.Line(view.Cluster, ApiJson.Default.ClusterStatus)),
             .. ofNodes.SelectMany(node => node),
         ];
-        string[] missing = [.. view.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
-            .. parts.Where(part => part.Text is null).Select(part => $"{part.Name}: {part.Failure}")];
+        string[] missing =
+        [
+            .. view.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
+            .. parts.Where(part => part.Text is null).Select(part => $"{part.Name}: {part.Failure}"),
+        ];
         string? version = typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3);
         string manifest = Json.Line(new(DateTime.UtcNow, version, missing), DoctorJson.Default.ManifestOutput);
         byte[] archive = Pack(parts.Prepend(new("manifest.json", manifest)));
@@ -72,39 +97,74 @@ internal static class DebugCommand
         }
 
         Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
-        session.Print(new(path), DoctorJson.Default.DebugOutput,
-            $"saved the diagnostics of {TextFormat.Count(ofNodes.Length, "member")} to {pipe?.Name ?? path}\n");
+        session.Print(
+            new(path),
+            DoctorJson.Default.DebugOutput,
+            $"saved the diagnostics of {TextFormat.Count(ofNodes.Length, "member")} to {pipe?.Name ?? path}\n"
+        );
         return ExitCode.Ok;
     }
 
-    /// <summary>Removes the error from a failing check of the backups, because it may contain credentials or a signed URL.</summary>
+    /// <summary>
+    /// Removes the error from a failing check of the backups, because it may contain credentials or a signed URL.
+    /// </summary>
     private static MemberRow Redact(MemberRow row)
     {
-        return row.Status is { Problems: { } problems } ? row with { Status = row.Status with { Problems = [.. problems.Select(WithoutBackupError)] } } : row;
+        return row.Status is { Problems: { } problems }
+            ? row with
+            {
+                Status = row.Status with { Problems = [.. problems.Select(WithoutBackupError)] },
+            }
+            : row;
 
         static HealthProblem WithoutBackupError(HealthProblem problem) =>
-            problem.Check == "backups" && problem.Message.Split(':') is [var text, _, ..] ? problem with { Message = $"{text}: (redacted)." } : problem;
+            problem.Check == "backups" && problem.Message.Split(':') is [var text, _, ..]
+                ? problem with
+                {
+                    Message = $"{text}: (redacted).",
+                }
+                : problem;
     }
 
     /// <summary>Removes the backups' location and last error, for the same reason.</summary>
     private static string RedactBackups(string json)
     {
-        BackupStatus backups = JsonSerializer.Deserialize(json, ApiJson.Default.BackupStatus) ?? throw new JsonException();
-        return Json.Line(backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) }, ApiJson.Default.BackupStatus);
+        BackupStatus backups = JsonSerializer.Deserialize(json, ApiJson.Default.BackupStatus)
+            ?? throw new JsonException();
+        return Json.Line(
+            backups with
+            {
+                Target = Hide(backups.Target),
+                LastError = Hide(backups.LastError),
+            },
+            ApiJson.Default.BackupStatus
+        );
 
         static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
     }
 
     private static string WithoutUnknownFields(string events) =>
-        Json.Line(JsonSerializer.Deserialize(events, ApiJson.Default.ClusterEventList) ?? throw new JsonException(), ApiJson.Default.ClusterEventList);
+        Json.Line(
+            JsonSerializer.Deserialize(events, ApiJson.Default.ClusterEventList) ?? throw new JsonException(),
+            ApiJson.Default.ClusterEventList
+        );
 
     /// <summary>Removes the quota metrics, because their labels contain key prefixes.</summary>
-    private static string WithoutPrefixes(string metrics) => string.Join('\n', metrics.Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_")));
+    private static string WithoutPrefixes(string metrics) =>
+        string.Join('\n', metrics.Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_")));
 
-    /// <param name="number">A number that makes the node's folder name unique. During a replacement, two members have the same name.</param>
-    private static async Task<BundleFile[]> ReadNodeAsync(HttpClient http, MemberRow node, int number, CancellationToken cancellationToken)
+    /// <param name="number">
+    /// A number that makes the node's folder name unique. During a replacement, two members have the same name.
+    /// </param>
+    private static async Task<BundleFile[]> ReadNodeAsync(
+        HttpClient http,
+        MemberRow node,
+        int number,
+        CancellationToken cancellationToken
+    )
     {
-        string folder = $"members/{number}-{string.Concat((node.Name ?? "").Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
+        string folder =
+            $"members/{number}-{string.Concat((node.Name ?? "").Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
         return
         [
             new($"{folder}/status.json", Json.Line(node.Status!, ApiJson.Default.NodeStatus)),
@@ -118,17 +178,29 @@ internal static class DebugCommand
         {
             try
             {
-                using HttpResponseMessage response = await http.GetAsync(new Uri(node.Endpoint!, target), cancellationToken);
+                using HttpResponseMessage response = await http.GetAsync(
+                    new Uri(node.Endpoint!, target),
+                    cancellationToken
+                );
                 if (response.IsSuccessStatusCode)
                 {
-                    return new(name, filter(Encoding.UTF8.GetString(await response.Content.ReadAsByteArrayAsync(cancellationToken))));
+                    return new(
+                        name,
+                        filter(Encoding.UTF8.GetString(await response.Content.ReadAsByteArrayAsync(cancellationToken)))
+                    );
                 }
 
                 bool isDenied = response.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden;
-                return new(name, Text: null, isDenied ? "permission denied" : $"HTTP status {(int)response.StatusCode}");
+                return new(
+                    name,
+                    Text: null,
+                    isDenied ? "permission denied" : $"HTTP status {(int)response.StatusCode}"
+                );
             }
-            catch (Exception e) when (e is HttpRequestException or SocketException or JsonException
-                || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+            catch (Exception e)
+                when (e is HttpRequestException or SocketException or JsonException
+                    || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested)
+                )
             {
                 return new(name, Text: null);
             }
@@ -142,11 +214,13 @@ internal static class DebugCommand
         {
             foreach (BundleFile part in parts.Where(part => part.Text is not null))
             {
-                archive.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, $"raftstore-debug/{part.Name}")
-                {
-                    DataStream = new MemoryStream(Encoding.UTF8.GetBytes(part.Text!)),
-                    Mode = OwnerOnly,
-                });
+                archive.WriteEntry(
+                    new PaxTarEntry(TarEntryType.RegularFile, $"raftstore-debug/{part.Name}")
+                    {
+                        DataStream = new MemoryStream(Encoding.UTF8.GetBytes(part.Text!)),
+                        Mode = OwnerOnly,
+                    }
+                );
             }
         }
 

@@ -9,9 +9,12 @@ internal static class DoctorCommand
     public static Command Create()
     {
         var strict = new FlagOption("--strict", "Exit with 6 for warnings too.");
-        var command = new Command("doctor", "Finds problems in the cluster. Shows the faults that status shows, and adds advice for production about zones, "
-            + "timeouts, sync time, clocks, limits, memory, TLS and backups. It says what to do about each problem, changes nothing and needs no quorum. "
-            + "Exits with 6 if it finds an error, and with 4 if no node responds.")
+        var command = new Command(
+            "doctor",
+            "Finds problems in the cluster. Shows the faults that status shows, and adds advice for production about zones, "
+                + "timeouts, sync time, clocks, limits, memory, TLS and backups. It says what to do about each problem, changes nothing and needs no quorum. "
+                + "Exits with 6 if it finds an error, and with 4 if no node responds."
+        )
         {
             strict,
         };
@@ -30,7 +33,9 @@ internal static class DoctorCommand
                 return ExitCode.Unavailable;
             }
 
-            return report.Findings.Any(finding => finding.IsError || strict.GetValue(session)) ? ExitCode.CheckFailed : ExitCode.Ok;
+            return report.Findings.Any(finding => finding.IsError || strict.GetValue(session))
+                ? ExitCode.CheckFailed
+                : ExitCode.Ok;
         });
         return command;
     }

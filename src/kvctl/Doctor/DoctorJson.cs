@@ -10,7 +10,10 @@ internal sealed record DebugOutput(string File);
 
 internal sealed record ManifestOutput(DateTime Time, string? KvctlVersion, IEnumerable<string> Missing);
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(DoctorOutput))]
 [JsonSerializable(typeof(DebugOutput))]
 [JsonSerializable(typeof(ManifestOutput))]

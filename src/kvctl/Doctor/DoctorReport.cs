@@ -11,7 +11,8 @@ internal sealed class DoctorReport(ClusterView view)
     private const int LabelWidth = 28;
 
     /// <summary>The errors, and then the warnings.</summary>
-    public IReadOnlyList<Finding> Findings { get; } = [.. Diagnosis.Faults(view).Concat(Diagnosis.Advice(view)).OrderByDescending(finding => finding.IsError)];
+    public IReadOnlyList<Finding> Findings { get; } =
+    [.. Diagnosis.Faults(view).Concat(Diagnosis.Advice(view)).OrderByDescending(finding => finding.IsError)];
 
     /// <summary>The findings as one line of JSON.</summary>
     public string ToJson()
@@ -28,8 +29,9 @@ internal sealed class DoctorReport(ClusterView view)
         foreach (FindingOutput finding in Findings.Select(ToOutput))
         {
             string body = $"{TerminalEscaper.Line(finding.Message)}\n→ {TerminalEscaper.Line(finding.Advice)}";
-            text.Append($"{finding.Severity,-9}{TerminalEscaper.Line(finding.Check)}".PadRight(LabelWidth))
-                .Append(TextFormat.Wrap(body, width - LabelWidth).Replace("\n", "\n" + new string(' ', LabelWidth))).Append("\n\n");
+            text.Append($"{finding.Severity, -9}{TerminalEscaper.Line(finding.Check)}".PadRight(LabelWidth))
+                .Append(TextFormat.Wrap(body, width - LabelWidth).Replace("\n", "\n" + new string(' ', LabelWidth)))
+                .Append("\n\n");
         }
 
         int errors = Findings.Count(finding => finding.IsError);

@@ -2,7 +2,10 @@ using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Help;
 
-/// <summary>The examples in the help. Each is a comment and a command line, and appears in the help of the command that it calls.</summary>
+/// <summary>
+/// The examples in the help. Each is a comment and a command line, and appears in the help of the command that it
+/// calls.
+/// </summary>
 internal static class Examples
 {
     /// <summary>A test parses every example, and fails if a command has none.</summary>
@@ -414,8 +417,13 @@ internal static class Examples
         """;
 
     /// <summary>The examples of a command, without those of its subcommands; empty if there are none.</summary>
-    public static string Of(Command command) => string.Join("\n\n", All.ReplaceLineEndings("\n").Split("\n\n")
-        .Where(example => Calls(example, command) && !command.Subcommands.Any(child => Calls(example, child))));
+    public static string Of(Command command) =>
+        string.Join(
+            "\n\n",
+            All.ReplaceLineEndings("\n")
+                .Split("\n\n")
+                .Where(example => Calls(example, command) && !command.Subcommands.Any(child => Calls(example, child)))
+        );
 
     private static bool Calls(string example, Command command) =>
         $"{example[example.IndexOf('\n')..]} ".Contains(command.FullName() + " ");

@@ -15,13 +15,19 @@ internal sealed class BackupComparison
     /// <summary>The changes that give the keys their state in the backup.</summary>
     public List<ImportChange> Changes { get; } = [];
 
-    /// <summary>The keys that differ, but are left alone because they have a lease in the cluster or in the backup.</summary>
+    /// <summary>
+    /// The keys that differ, but are left alone because they have a lease in the cluster or in the backup.
+    /// </summary>
     public List<ByteSequence> Leased { get; } = [];
 
     /// <summary>Lists the prefix, and compares it with the backup. Needs no history.</summary>
     /// <param name="backup">The prefix's keys in the backup.</param>
     public static async Task<BackupComparison> ReadAsync(
-        RaftStoreClient client, KeyRange range, IReadOnlyList<StoreEntry> backup, CancellationToken cancellationToken)
+        RaftStoreClient client,
+        KeyRange range,
+        IReadOnlyList<StoreEntry> backup,
+        CancellationToken cancellationToken
+    )
     {
         BackupComparison comparison = new();
         Dictionary<ByteSequence, StoreEntry> unmatched = backup.ToDictionary(old => old.Key);
@@ -44,7 +50,8 @@ internal sealed class BackupComparison
     }
 
     /// <summary>True if the cluster's keys without a lease are those that an earlier comparison saw.</summary>
-    public bool HasSameKeysAs(BackupComparison earlier) => _permanentKeys == earlier._permanentKeys && _lastPut == earlier._lastPut;
+    public bool HasSameKeysAs(BackupComparison earlier) =>
+        _permanentKeys == earlier._permanentKeys && _lastPut == earlier._lastPut;
 
     private void Add(StoreEntry? current, StoreEntry? old)
     {

@@ -9,7 +9,10 @@ using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary><c>kvctl revert --from-backup</c>: restores the backup in this process, and imports the keys of the prefix that differ from it.</summary>
+/// <summary>
+/// <c>kvctl revert --from-backup</c>: restores the backup in this process, and imports the keys of the prefix that
+/// differ from it.
+/// </summary>
 internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 {
     private List<StoreEntry> _backup = [];
@@ -28,11 +31,19 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
     /// <inheritdoc/>
     public bool IsAtomic => _plan.IsAtomic;
 
-    /// <summary>Reads the backup, compares it with the cluster, and sets <see cref="Preview"/>. Writes nothing.</summary>
+    /// <summary>
+    /// Reads the backup, compares it with the cluster, and sets <see cref="Preview"/>. Writes nothing.
+    /// </summary>
     /// <param name="to">A revision or a time.</param>
     /// <param name="namesAllLeased">False to name as many keys with a lease as a revert from the history does.</param>
     /// <exception cref="BackupException">The target cannot give the exact keys of that moment.</exception>
-    public async Task PrepareAsync(ArchiveOptions options, string target, Moment to, bool namesAllLeased, CancellationToken cancellationToken)
+    public async Task PrepareAsync(
+        ArchiveOptions options,
+        string target,
+        Moment to,
+        bool namesAllLeased,
+        CancellationToken cancellationToken
+    )
     {
         using BackupArchive archive = options.Open(session, target, cancellationToken);
         ClusterId? chosen = options.SourceCluster(session);
@@ -46,15 +57,20 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             to = await ResolveIfRecentAsync(to, cancellationToken);
         }
 
-        BackupCatalog catalog =
-            await Task.Run(() => chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0], cancellationToken);
+        BackupCatalog catalog = await Task.Run(
+            () => chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0],
+            cancellationToken
+        );
         long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);
         _previewed = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
         if (isOwn && to.Time is { } time && revision == catalog.LastRevision && revision < _previewed.Revision)
         {
             // No archived change is later than the time, so the changes that were not archived may be earlier.
-            throw new BackupException(BackupError.InDoubt, $"the backups end at revision {revision}, so at {Moment.Format(time)}, the store was at one of "
-                + $"the revisions {revision} to {_previewed.Revision}. To return to the last archived one, use --to {revision}");
+            throw new BackupException(
+                BackupError.InDoubt,
+                $"the backups end at revision {revision}, so at {Moment.Format(time)}, the store was at one of "
+                    + $"the revisions {revision} to {_previewed.Revision}. To return to the last archived one, use --to {revision}"
+            );
         }
 
         _plan = ImportPlan.Of(_previewed.Changes, unchanged: null) with { MustBeUnchanged = true };
@@ -67,7 +83,12 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
             Puts = _plan.Puts,
             Deletes = _plan.Deletes,
             Leased = _previewed.Leased.Count,
-            LeasedKeys = [.. _previewed.Leased.Order().Take(namesAllLeased ? int.MaxValue : Kv.History.RevertPreview.MaxLeasedKeys)],
+            LeasedKeys =
+            [
+                .. _previewed
+                    .Leased.Order()
+                    .Take(namesAllLeased ? int.MaxValue : Kv.History.RevertPreview.MaxLeasedKeys),
+            ],
         };
         if (!IsAtomic)
         {
@@ -76,15 +97,22 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
     }
 
     /// <inheritdoc/>
-    public IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken) => _previewed.Changes
-        .OrderBy(change => change.Key)
-        .Select(change => new EntryDifference { Key = change.Key, Before = change.Before, After = change.Value is { } value ? new(change.Key, value) : null })
-        .ToAsyncEnumerable();
+    public IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken) =>
+        _previewed
+            .Changes.OrderBy(change => change.Key)
+            .Select(change => new EntryDifference
+            {
+                Key = change.Key,
+                Before = change.Before,
+                After = change.Value is { } value ? new(change.Key, value) : null,
+            })
+            .ToAsyncEnumerable();
 
     /// <inheritdoc/>
     public async Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
     {
-        // The conditions of a transaction cover only its own keys. This covers the whole prefix, for as long as the user took to answer.
+        // The conditions of a transaction cover only its own keys. This covers the whole prefix, for as long as the
+        // user took to answer.
         BackupComparison now = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
         long? revision = null;
         if (now.HasSameKeysAs(_previewed))
@@ -105,19 +133,30 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
         };
     }
 
-    /// <summary>Finds the running cluster's own backups. Another cluster's are never used by default, because its revisions mean other moments.</summary>
+    /// <summary>
+    /// Finds the running cluster's own backups. Another cluster's are never used by default, because its revisions mean
+    /// other moments.
+    /// </summary>
     private static BackupCatalog OwnCatalog(BackupArchive archive, string? own)
     {
-        if (BackupArchive.ParseCluster(own ?? "") is { } cluster && archive.List(cluster) is { LastRevision: > 0 } catalog)
+        if (
+            BackupArchive.ParseCluster(own ?? "") is { } cluster
+            && archive.List(cluster) is { LastRevision: > 0 } catalog
+        )
         {
             return catalog;
         }
 
-        throw new UsageException($"{archive.Location} holds no backups of this cluster, {own}. To use those of another one, choose it with "
-            + $"--source-cluster: {string.Join(", ", ArchiveOptions.Catalogs(archive, chosen: null).Select(other => other.Cluster))}");
+        throw new UsageException(
+            $"{archive.Location} holds no backups of this cluster, {own}. To use those of another one, choose it with "
+                + $"--source-cluster: {string.Join(", ", ArchiveOptions.Catalogs(archive, chosen: null).Select(other => other.Cluster))}"
+        );
     }
 
-    /// <summary>Turns a time into a revision if the history still can. The backups lag behind, so a recent time could otherwise mean an older state.</summary>
+    /// <summary>
+    /// Turns a time into a revision if the history still can. The backups lag behind, so a recent time could otherwise
+    /// mean an older state.
+    /// </summary>
     private async Task<Moment> ResolveIfRecentAsync(Moment moment, CancellationToken cancellationToken)
     {
         try
@@ -134,14 +173,29 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
     /// <returns>The restored revision.</returns>
     private long Load(BackupArchive archive, BackupCatalog catalog, Moment to, CancellationToken cancellationToken)
     {
-        RestorePoint point = new(to.Revision ?? long.MaxValue, to.Time?.UtcDateTime) { KeysOnly = true, Now = DateTime.UtcNow };
+        RestorePoint point = new(to.Revision ?? long.MaxValue, to.Time?.UtcDateTime)
+        {
+            KeysOnly = true,
+            Now = DateTime.UtcNow,
+        };
         IEnumerable<ArchiveFile> files = catalog.Plan(point).Where(file => !(file.Time > point.Time));
-        RestoredStore restored = archive.Restore(catalog, point, ArchiveOptions.Progress(session, files, cancellationToken));
+        RestoredStore restored = archive.Restore(
+            catalog,
+            point,
+            ArchiveOptions.Progress(session, files, cancellationToken)
+        );
         using Kv.Store.KvStore store = restored.Store;
         using Kv.Reads.KvReader reader = store.OpenReader()!;
-        Kv.KeyRange keys = range.IsOneKey ? Kv.KeyRange.Only(range.Start.Memory) : Kv.KeyRange.Prefix(range.Start.Memory);
-        _backup = [.. reader.Read(new Kv.RangeQuery(keys)).Items()
-            .Select(item => new StoreEntry(item.Key, item.Value) { Lease = item.Lease })];
+        Kv.KeyRange keys = range.IsOneKey
+            ? Kv.KeyRange.Only(range.Start.Memory)
+            : Kv.KeyRange.Prefix(range.Start.Memory);
+        _backup =
+        [
+            .. reader
+                .Read(new Kv.RangeQuery(keys))
+                .Items()
+                .Select(item => new StoreEntry(item.Key, item.Value) { Lease = item.Lease }),
+        ];
         foreach (string warning in restored.Warnings)
         {
             session.Note(warning);
@@ -149,7 +203,9 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 
         if (!session.IsJson)
         {
-            session.Note($"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Count, "key")} to compare");
+            session.Note(
+                $"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Count, "key")} to compare"
+            );
         }
 
         return reader.View.Revision;

@@ -11,13 +11,26 @@ internal static class DiffCommand
     public static Command Create()
     {
         var prefix = new OptionalArgument("PREFIX", "Compare the keys that begin with this. Default: all.");
-        var from = new MomentOption("--from", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to start from.") { Required = true };
-        var to = new MomentOption("--to", "The moment to compare it with. Default: now.");
-        var keysOnly = new FlagOption("--keys-only", "Print one line for each key: 'created', 'changed' or 'deleted', a tab and the key.");
-        var summary = new FlagOption("--summary", "Print only how many keys were created, changed and deleted.");
-        var command = new Command("diff", "Shows what differs between two moments, as a unified diff. A binary value or a very large change gets one line.")
+        var from = new MomentOption("--from", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to start from.")
         {
-            prefix, from, to, keysOnly, summary,
+            Required = true,
+        };
+        var to = new MomentOption("--to", "The moment to compare it with. Default: now.");
+        var keysOnly = new FlagOption(
+            "--keys-only",
+            "Print one line for each key: 'created', 'changed' or 'deleted', a tab and the key."
+        );
+        var summary = new FlagOption("--summary", "Print only how many keys were created, changed and deleted.");
+        var command = new Command(
+            "diff",
+            "Shows what differs between two moments, as a unified diff. A binary value or a very large change gets one line."
+        )
+        {
+            prefix,
+            from,
+            to,
+            keysOnly,
+            summary,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -32,35 +45,62 @@ internal static class DiffCommand
                 KeysOnly = isSummary || keysOnly.GetValue(session),
                 Consistency = session.Consistency,
             };
-            IAsyncEnumerable<EntryDifference> differences = session.Client.History.DiffAsync(range, Moment.FromRevision(first), options, cancellationToken);
-            await (isSummary ? SummarizeAsync(session, differences, first, last)
-                : session.IsJson ? PrintJsonAsync(session, $$"""{"from":{{first}},"to":{{last}}""", differences, !options.KeysOnly)
-                : PrintTextAsync(session.Io, differences, !options.KeysOnly));
+            IAsyncEnumerable<EntryDifference> differences = session.Client.History.DiffAsync(
+                range,
+                Moment.FromRevision(first),
+                options,
+                cancellationToken
+            );
+            await (
+                isSummary ? SummarizeAsync(session, differences, first, last)
+                : session.IsJson
+                    ? PrintJsonAsync(session, $$"""{"from":{{first}},"to":{{last}}""", differences, !options.KeysOnly)
+                : PrintTextAsync(session.Io, differences, !options.KeysOnly)
+            );
             return ExitCode.Ok;
         });
         return command;
     }
 
     /// <summary>Prints a unified diff, or one line for each key.</summary>
-    public static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> differences, bool withValues)
+    public static async Task PrintTextAsync(
+        CommandIo io,
+        IAsyncEnumerable<EntryDifference> differences,
+        bool withValues
+    )
     {
         await foreach (EntryDifference difference in differences)
         {
             if (withValues)
             {
-                DiffPrinter.Print(io, difference.Key.Span, difference.Before?.Value.ToArray(), difference.After?.Value.ToArray());
+                DiffPrinter.Print(
+                    io,
+                    difference.Key.Span,
+                    difference.Before?.Value.ToArray(),
+                    difference.After?.Value.ToArray()
+                );
             }
             else
             {
-                string kind = difference.Before is null ? "created" : difference.After is null ? "deleted" : "changed";
+                string kind =
+                    difference.Before is null ? "created"
+                    : difference.After is null ? "deleted"
+                    : "changed";
                 io.Write($"{kind}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
             }
         }
     }
 
-    /// <summary>Prints a JSON object that ends in the array <c>changes</c>. Nothing is printed if the first request fails.</summary>
+    /// <summary>
+    /// Prints a JSON object that ends in the array <c>changes</c>. Nothing is printed if the first request fails.
+    /// </summary>
     /// <param name="start">The object's other members, without the closing brace.</param>
-    public static async Task PrintJsonAsync(Session session, string start, IAsyncEnumerable<EntryDifference> differences, bool withValues)
+    public static async Task PrintJsonAsync(
+        Session session,
+        string start,
+        IAsyncEnumerable<EntryDifference> differences,
+        bool withValues
+    )
     {
         JsonArrayPrinter json = new(session, start + ",\"changes\":");
         await foreach (EntryDifference difference in differences)
@@ -71,15 +111,26 @@ internal static class DiffCommand
         json.End();
     }
 
-    private static async Task SummarizeAsync(Session session, IAsyncEnumerable<EntryDifference> differences, long from, long to)
+    private static async Task SummarizeAsync(
+        Session session,
+        IAsyncEnumerable<EntryDifference> differences,
+        long from,
+        long to
+    )
     {
         (long created, long changed, long deleted) = (0, 0, 0);
         await foreach (EntryDifference difference in differences)
         {
-            _ = difference.Before is null ? created++ : difference.After is null ? deleted++ : changed++;
+            _ =
+                difference.Before is null ? created++
+                : difference.After is null ? deleted++
+                : changed++;
         }
 
-        session.Print(new(from, to, created, changed, deleted), HistoryJson.Default.DiffSummaryOutput,
-            $"from revision {from} to {to}: {created} created, {changed} changed, {deleted} deleted\n");
+        session.Print(
+            new(from, to, created, changed, deleted),
+            HistoryJson.Default.DiffSummaryOutput,
+            $"from revision {from} to {to}: {created} created, {changed} changed, {deleted} deleted\n"
+        );
     }
 }

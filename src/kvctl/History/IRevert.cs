@@ -3,7 +3,9 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary>A revert that has been previewed. The old values come from the cluster's history, or from its backups.</summary>
+/// <summary>
+/// A revert that has been previewed. The old values come from the cluster's history, or from its backups.
+/// </summary>
 internal interface IRevert
 {
     RevertResult Preview { get; }
@@ -18,13 +20,16 @@ internal interface IRevert
     /// <param name="count">How many the caller reads, at most.</param>
     IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken);
 
-    /// <returns>A result that is not <see cref="RevertResult.Applied"/> if the prefix has changed since the preview.</returns>
+    /// <returns>
+    /// A result that is not <see cref="RevertResult.Applied"/> if the prefix has changed since the preview.
+    /// </returns>
     Task<RevertResult> ApplyAsync(CancellationToken cancellationToken);
 }
 
 /// <summary>A revert that the nodes carry out, from their own history.</summary>
 /// <param name="undone">The one revision to take back; null to take back all that follow the preview's target.</param>
-internal sealed class HistoryRevert(IHistoryClient history, KeyRange range, RevertResult preview, long? undone = null) : IRevert
+internal sealed class HistoryRevert(IHistoryClient history, KeyRange range, RevertResult preview, long? undone = null)
+    : IRevert
 {
     /// <inheritdoc/>
     public RevertResult Preview => preview;
@@ -43,18 +48,25 @@ internal sealed class HistoryRevert(IHistoryClient history, KeyRange range, Reve
             To = Moment.FromRevision(preview.To),
             PageSize = preview.Leased > 0 ? ListOptions.MaxPageSize : Math.Min(count, ListOptions.MaxPageSize),
         };
-        return history.DiffAsync(range, Moment.FromRevision(undone ?? preview.Revision), options, cancellationToken)
+        return history
+            .DiffAsync(range, Moment.FromRevision(undone ?? preview.Revision), options, cancellationToken)
             .Where(change => change is { Before: null or { Lease: 0 }, After: null or { Lease: 0 } });
     }
 
     /// <inheritdoc/>
     public Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
     {
-        // kvctl opens no session. With a key, a revert that outlasts the node's request timeout can be retried until its result is known.
+        // kvctl opens no session. With a key, a revert that outlasts the node's request timeout can be retried until
+        // its result is known.
         string once = FreshKey.Create();
         if (undone is { } revision)
         {
-            return history.UndoAsync(revision, range.Start, new RevertOptions { IdempotencyKey = once }, cancellationToken);
+            return history.UndoAsync(
+                revision,
+                range.Start,
+                new RevertOptions { IdempotencyKey = once },
+                cancellationToken
+            );
         }
 
         RevertOptions options = new() { UnchangedSince = preview.Revision, IdempotencyKey = once };

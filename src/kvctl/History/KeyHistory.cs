@@ -7,8 +7,10 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary>The log of one key, with its values. Each version leads to the one before it, so this need not search the changes of the whole store, and it
-/// finds a value whose revision has been compacted.</summary>
+/// <summary>
+/// The log of one key, with its values. Each version leads to the one before it, so this need not search the changes of
+/// the whole store, and it finds a value whose revision has been compacted.
+/// </summary>
 internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
 {
     /// <summary>True if the listing ended because earlier revisions are compacted.</summary>
@@ -17,7 +19,11 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
     /// <summary>Lists the versions between two revisions, newest first.</summary>
     /// <param name="since">Only later versions are listed; null for all.</param>
     /// <param name="until">Null for now.</param>
-    public async IAsyncEnumerable<LogLine> ListAsync(long? since, long? until, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public async IAsyncEnumerable<LogLine> ListAsync(
+        long? since,
+        long? until,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
     {
         while (await ReadAsync(until, cancellationToken) is { } result)
         {
@@ -27,8 +33,14 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
                 yield break;
             }
 
-            ChangeInfo? info = result.Entry is { } entry ? entry.LastChange : await FindDeletionAsync(revision, cancellationToken);
-            yield return new LogLine(revision, info, session.IsJson ? ToJson(result.Entry, revision, info) : ToText(result.Entry, revision, info));
+            ChangeInfo? info = result.Entry is { } entry
+                ? entry.LastChange
+                : await FindDeletionAsync(revision, cancellationToken);
+            yield return new LogLine(
+                revision,
+                info,
+                session.IsJson ? ToJson(result.Entry, revision, info) : ToText(result.Entry, revision, info)
+            );
             until = revision - 1;
         }
 
@@ -41,16 +53,22 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
         return $"{revision}\t{version}\t{ChangeFormat.Time(info)}\t{ChangeFormat.Author(info)}\n";
     }
 
-    private static string ToJson(StoreEntry? entry, long revision, ChangeInfo? info) => entry is null
-        ? Json.Serialize(AuthoredOutput.Of(new DeletionOutput(revision), info), KeysJson.Default.DeletionOutput)
-        : Json.Serialize(AuthoredOutput.Of(ItemOutput.Of(entry), info), KeysJson.Default.ItemOutput);
+    private static string ToJson(StoreEntry? entry, long revision, ChangeInfo? info) =>
+        entry is null
+            ? Json.Serialize(AuthoredOutput.Of(new DeletionOutput(revision), info), KeysJson.Default.DeletionOutput)
+            : Json.Serialize(AuthoredOutput.Of(ItemOutput.Of(entry), info), KeysJson.Default.ItemOutput);
 
     /// <summary>The key at a revision; null if that revision is compacted.</summary>
     private async Task<GetResult?> ReadAsync(long? revision, CancellationToken cancellationToken)
     {
         try
         {
-            ReadOptions options = new() { Consistency = session.Consistency, Revision = revision, WithLastChange = true };
+            ReadOptions options = new()
+            {
+                Consistency = session.Consistency,
+                Revision = revision,
+                WithLastChange = true,
+            };
             return await session.Client.ReadAsync(key, options, cancellationToken);
         }
         catch (RaftStoreException e) when (e.Status == 410 && revision is not null)
@@ -64,8 +82,17 @@ internal sealed class KeyHistory(Session session, ReadOnlyMemory<byte> key)
     {
         try
         {
-            LogOptions options = new() { Since = Moment.FromRevision(revision - 1), Until = Moment.FromRevision(revision), Consistency = session.Consistency };
-            return (await session.Client.History.LogAsync(KeyRange.Only(key), options, cancellationToken).FirstOrDefaultAsync(cancellationToken))?.Info;
+            LogOptions options = new()
+            {
+                Since = Moment.FromRevision(revision - 1),
+                Until = Moment.FromRevision(revision),
+                Consistency = session.Consistency,
+            };
+            return (
+                await session
+                    .Client.History.LogAsync(KeyRange.Only(key), options, cancellationToken)
+                    .FirstOrDefaultAsync(cancellationToken)
+            )?.Info;
         }
         catch (RaftStoreException e) when (e.Status == 410)
         {

@@ -9,27 +9,48 @@ namespace RaftStore.Kvctl.History;
 /// <param name="Output">Its text, or its JSON with <c>-o json</c>.</param>
 internal readonly record struct LogLine(long Revision, ChangeInfo? Info, string Output);
 
-/// <summary>Lists who changed what and when, newest first: <c>kvctl log</c> for a prefix, and <c>kvctl history</c> for one key with its values.</summary>
+/// <summary>
+/// Lists who changed what and when, newest first: <c>kvctl log</c> for a prefix, and <c>kvctl history</c> for one key
+/// with its values.
+/// </summary>
 internal sealed class LogCommand
 {
     /// <summary>The default limit on a terminal, so that the newest revisions do not scroll away.</summary>
     private const int TerminalRevisions = 20;
 
-    private readonly MomentOption _since = new("--since", "Show only the revisions after this revision, age (10m) or time (2026-03-01T12:00:00Z).");
+    private readonly MomentOption _since = new(
+        "--since",
+        "Show only the revisions after this revision, age (10m) or time (2026-03-01T12:00:00Z)."
+    );
     private readonly MomentOption _until = new("--until", "Show only the revisions up to this moment.");
-    private readonly NumberOption<long> _limit =
-        SharedOptions.Limit($"Stop after this many revisions. Default: {TerminalRevisions} on a terminal, otherwise all.");
+    private readonly NumberOption<long> _limit = SharedOptions.Limit(
+        $"Stop after this many revisions. Default: {TerminalRevisions} on a terminal, otherwise all."
+    );
 
     public static Command Create()
     {
         LogCommand log = new();
         var prefix = new OptionalArgument("PREFIX", "Show the keys that begin with this. Default: all.");
-        var changes = new NumberOption<int>("--changes", "Name at most this many keys of each revision.", 5) { Max = ListOptions.MaxPageSize };
-        var deletes = new NumberOption<int>("--min-deletes", "Show only the revisions that deleted at least this many keys.");
-        var command = new Command("log", "Lists who changed what and when, newest first. Each revision has its number, its time in UTC, its author and its "
-            + "changes. A question mark follows a time that is in doubt. To take back revision 42, run kvctl undo 42.")
+        var changes = new NumberOption<int>("--changes", "Name at most this many keys of each revision.", 5)
         {
-            prefix, log._since, log._until, log._limit, changes, deletes,
+            Max = ListOptions.MaxPageSize,
+        };
+        var deletes = new NumberOption<int>(
+            "--min-deletes",
+            "Show only the revisions that deleted at least this many keys."
+        );
+        var command = new Command(
+            "log",
+            "Lists who changed what and when, newest first. Each revision has its number, its time in UTC, its author and its "
+                + "changes. A question mark follows a time that is in doubt. To take back revision 42, run kvctl undo 42."
+        )
+        {
+            prefix,
+            log._since,
+            log._until,
+            log._limit,
+            changes,
+            deletes,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -45,7 +66,9 @@ internal sealed class LogCommand
                 PageSize = (int)Math.Min(bounds.Limit, ListOptions.MaxPageSize),
                 Consistency = session.Consistency,
             };
-            IAsyncEnumerable<LogLine> lines = session.Client.History.LogAsync(range, options, cancellationToken).Select(one => ToLine(session, one, text));
+            IAsyncEnumerable<LogLine> lines = session
+                .Client.History.LogAsync(range, options, cancellationToken)
+                .Select(one => ToLine(session, one, text));
             long count = await PrintAsync(session, lines, bounds.Limit, "revisions", () => "");
             if (count == bounds.Limit)
             {
@@ -53,10 +76,16 @@ internal sealed class LogCommand
             }
 
             long compacted = bounds.Since is null
-                ? (await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)).CompactedRevision : 0;
+                ? (
+                    await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)
+                ).CompactedRevision
+                : 0;
             if (compacted > 1 || count == 0)
             {
-                session.Note((count == 0 ? "no changes" : "the history ends here") + (compacted > 1 ? $"; revisions up to {compacted} are compacted" : ""));
+                session.Note(
+                    (count == 0 ? "no changes" : "the history ends here")
+                        + (compacted > 1 ? $"; revisions up to {compacted} are compacted" : "")
+                );
             }
 
             return ExitCode.Ok;
@@ -68,10 +97,16 @@ internal sealed class LogCommand
     {
         LogCommand log = new();
         var key = new TextArgument("KEY", "The key.");
-        var command = new Command("history", "Prints the log of one key, with its values. Each line has a revision, a version or 'deleted', the value, the "
-            + "time and the author, separated by tabs.")
+        var command = new Command(
+            "history",
+            "Prints the log of one key, with its values. Each line has a revision, a version or 'deleted', the value, the "
+                + "time and the author, separated by tabs."
+        )
         {
-            key, log._since, log._until, log._limit,
+            key,
+            log._since,
+            log._until,
+            log._limit,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -79,14 +114,18 @@ internal sealed class LogCommand
             KeyHistory history = new(session, Session.KeyBytes("key", name));
             Bounds bounds = await log.ResolveAsync(session, cancellationToken);
             IAsyncEnumerable<LogLine> lines = history.ListAsync(bounds.Since, bounds.Until, cancellationToken);
-            long count = await PrintAsync(session, lines, bounds.Limit, "versions", () => $",\"compacted\":{(history.IsCompacted ? "true" : "false")}");
+            long count = await PrintAsync(session, lines, bounds.Limit, "versions", () =>
+                $",\"compacted\":{(history.IsCompacted ? "true" : "false")}"
+            );
             if (history.IsCompacted)
             {
                 session.Note("older history was compacted");
             }
             else if (count == 0)
             {
-                session.Note(bounds is { Since: null, Until: null } ? $"no such key: {TerminalEscaper.Line(name)}" : "no changes");
+                session.Note(
+                    bounds is { Since: null, Until: null } ? $"no such key: {TerminalEscaper.Line(name)}" : "no changes"
+                );
                 await PrefixHint.TryNoteAsync(session, name, "log PREFIX", cancellationToken);
             }
 
@@ -97,7 +136,8 @@ internal sealed class LogCommand
 
     private async Task<Bounds> ResolveAsync(Session session, CancellationToken cancellationToken)
     {
-        long limit = _limit.GetValue(session) ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
+        long limit = _limit.GetValue(session)
+            ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
         long? since = await _since.ResolveAsync(session, cancellationToken);
         long? until = await _until.ResolveAsync(session, cancellationToken);
         if (since > until)
@@ -111,7 +151,13 @@ internal sealed class LogCommand
     /// <param name="jsonName">The name of the array in JSON.</param>
     /// <param name="jsonEnd">Gives the members after the array.</param>
     /// <returns>How many revisions were printed.</returns>
-    private static async Task<long> PrintAsync(Session session, IAsyncEnumerable<LogLine> lines, long limit, string jsonName, Func<string> jsonEnd)
+    private static async Task<long> PrintAsync(
+        Session session,
+        IAsyncEnumerable<LogLine> lines,
+        long limit,
+        string jsonName,
+        Func<string> jsonEnd
+    )
     {
         JsonArrayPrinter? json = session.IsJson ? new(session, $"{{\"{jsonName}\":") : null;
         Action<string> print = json is null ? session.Print : json.Add;
@@ -132,26 +178,42 @@ internal sealed class LogCommand
         json?.End(jsonEnd());
         if (count == limit)
         {
-            session.Note($"stopped after {TextFormat.Count(count, "revision")}. For older ones, add --until {oldest - 1}, or raise --limit");
+            session.Note(
+                $"stopped after {TextFormat.Count(count, "revision")}. For older ones, add --until {oldest - 1}, or raise --limit"
+            );
         }
 
         return count;
     }
 
-    private static LogLine ToLine(Session session, RevisionSummary revision, string prefix) => new(revision.Revision, revision.Info,
-        session.IsJson ? Json.Serialize(RevisionOutput.Of(revision), HistoryJson.Default.RevisionOutput) : ToText(session, revision, prefix));
+    private static LogLine ToLine(Session session, RevisionSummary revision, string prefix) =>
+        new(
+            revision.Revision,
+            revision.Info,
+            session.IsJson
+                ? Json.Serialize(RevisionOutput.Of(revision), HistoryJson.Default.RevisionOutput)
+                : ToText(session, revision, prefix)
+        );
 
     private static string ToText(Session session, RevisionSummary revision, string prefix)
     {
-        string head = $"{revision.Revision}  {ChangeFormat.Time(revision.Info)}  {ChangeFormat.Author(revision.Info)}  ";
-        string[] lines = [.. revision.Changes.Select(change => $"{ChangeFormat.Name(change.Kind)} {TerminalEscaper.Line(change.Key.Span)}\n")];
+        string head =
+            $"{revision.Revision}  {ChangeFormat.Time(revision.Info)}  {ChangeFormat.Author(revision.Info)}  ";
+        string[] lines =
+        [
+            .. revision.Changes.Select(change =>
+                $"{ChangeFormat.Name(change.Kind)} {TerminalEscaper.Line(change.Key.Span)}\n"
+            ),
+        ];
         long omitted = revision.Puts + revision.Deletes - lines.Length;
         if (omitted == 0 && lines is [var only])
         {
             return head + only;
         }
 
-        string counts = revision.Puts == 0 ? TextFormat.Count(revision.Deletes, "delete") : revision.Deletes == 0 ? TextFormat.Count(revision.Puts, "put")
+        string counts =
+            revision.Puts == 0 ? TextFormat.Count(revision.Deletes, "delete")
+            : revision.Deletes == 0 ? TextFormat.Count(revision.Puts, "put")
             : $"{TextFormat.Count(revision.Puts, "put")}, {TextFormat.Count(revision.Deletes, "delete")}";
         return $"{head}{counts}\n{string.Concat(lines.Select(line => "    " + line))}{(omitted == 0 ? "" : Hints(revision, prefix, omitted))}";
     }
@@ -161,12 +223,17 @@ internal sealed class LogCommand
     {
         // The common prefix can only be typed if it needs no escaping.
         string common = revision.CommonPrefix.ToString();
-        string prefix = common.Length > typedPrefix.Length && TerminalEscaper.Line(revision.CommonPrefix.Span) == common ? common : typedPrefix;
+        string prefix =
+            common.Length > typedPrefix.Length && TerminalEscaper.Line(revision.CommonPrefix.Span) == common
+                ? common
+                : typedPrefix;
         bool suggestsUndo = revision is { Deletes: > 0, Changes: not [{ Kind: KeyChangeKind.Expire }, ..] };
         return $"    and {omitted} more: kvctl diff {TextFormat.ShellWord(prefix)} --from {revision.Revision - 1} --to {revision.Revision} --keys-only\n"
             + (suggestsUndo ? $"    to undo this: kvctl undo {revision.Revision}\n" : "");
     }
 
-    /// <summary>The revisions after <paramref name="Since"/> up to <paramref name="Until"/>; null for no bound.</summary>
+    /// <summary>
+    /// The revisions after <paramref name="Since"/> up to <paramref name="Until"/>; null for no bound.
+    /// </summary>
     private sealed record Bounds(long? Since, long? Until, long Limit);
 }

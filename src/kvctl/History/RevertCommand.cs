@@ -7,31 +7,54 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary><c>kvctl revert PREFIX --to MOMENT</c> puts a prefix back as it was, and <c>kvctl undo REVISION</c> takes back one revision.</summary>
+/// <summary>
+/// <c>kvctl revert PREFIX --to MOMENT</c> puts a prefix back as it was, and <c>kvctl undo REVISION</c> takes back one
+/// revision.
+/// </summary>
 internal sealed class RevertCommand
 {
     /// <summary>How many keys the preview shows, so that it fits on a screen or two.</summary>
     private const int ShownKeys = 10;
 
     private readonly TextArgument _prefix = new("PREFIX", "Revert the keys that begin with this; \"\" is every key.");
-    private readonly MomentOption _to = new("--to", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to return to.") { Required = true };
-    private readonly FlagOption _dryRun = new("--dry-run", "Show the whole diff, and change nothing. Quotas are not checked.");
+    private readonly MomentOption _to = new(
+        "--to",
+        "The revision, age (10m) or time (2026-03-01T12:00:00Z) to return to."
+    )
+    {
+        Required = true,
+    };
+    private readonly FlagOption _dryRun = new(
+        "--dry-run",
+        "Show the whole diff, and change nothing. Quotas are not checked."
+    );
     private readonly FlagOption _exact = new("--exact", "Revert only the key of this name, and no longer ones.");
     private readonly YesOption _yes = new();
 
-    private readonly TextOption _fromBackup = new("--from-backup", "TARGET",
-        "Take the old values from the automatic backups in the nodes' --backup-to, if the history no longer has them.");
+    private readonly TextOption _fromBackup = new(
+        "--from-backup",
+        "TARGET",
+        "Take the old values from the automatic backups in the nodes' --backup-to, if the history no longer has them."
+    );
 
     private readonly ArchiveOptions _archive = new();
 
     public static Command Create()
     {
         RevertCommand revert = new();
-        var command = new Command("revert", "Puts a prefix or a key back as it was at a moment. That is one new revision, unless it says otherwise. "
-            + "Shows what it will do, and asks. Keys with a lease are left alone. Exits with 1 if you decline, and with 3 if the prefix changed after "
-            + "the preview.")
+        var command = new Command(
+            "revert",
+            "Puts a prefix or a key back as it was at a moment. That is one new revision, unless it says otherwise. "
+                + "Shows what it will do, and asks. Keys with a lease are left alone. Exits with 1 if you decline, and with 3 if the prefix changed after "
+                + "the preview."
+        )
         {
-            revert._prefix, revert._to, revert._exact, revert._dryRun, revert._yes, revert._fromBackup,
+            revert._prefix,
+            revert._to,
+            revert._exact,
+            revert._dryRun,
+            revert._yes,
+            revert._fromBackup,
         };
         revert._archive.AddTo(command);
         command.SetAction(isWrite: true, revert.RunAsync);
@@ -43,10 +66,16 @@ internal sealed class RevertCommand
         RevertCommand undo = new();
         var number = new Argument<long>("REVISION") { Description = "The revision of the mistake; see kvctl log." };
         var prefix = new TextOption("--prefix", "P", "Take back only the revision's keys with this prefix.");
-        var command = new Command("undo", "Takes back one revision, and touches no other key. Shows what it will do, and asks. Keys with a lease are left "
-            + "alone. Exits with 1 if you decline, and with 3 if one of the revision's keys has changed since.")
+        var command = new Command(
+            "undo",
+            "Takes back one revision, and touches no other key. Shows what it will do, and asks. Keys with a lease are left "
+                + "alone. Exits with 1 if you decline, and with 3 if one of the revision's keys has changed since."
+        )
         {
-            number, prefix, undo._dryRun, undo._yes,
+            number,
+            prefix,
+            undo._dryRun,
+            undo._yes,
         };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
@@ -57,7 +86,8 @@ internal sealed class RevertCommand
                 Summary: $"undo of revision {revision}",
                 Nothing: $"nothing to undo in revision {revision}; kvctl log shows what changed",
                 Question: $"Undo revision {revision}",
-                Conflict: $"undo: not applied. One of the keys changed after the preview; see kvctl log --since {preview.Revision}");
+                Conflict: $"undo: not applied. One of the keys changed after the preview; see kvctl log --since {preview.Revision}"
+            );
             HistoryRevert revert = new(session.Client.History, KeyRange.Prefix(start), preview, revision);
             return await undo.ConfirmAsync(session, revert, words, cancellationToken);
         });
@@ -67,10 +97,16 @@ internal sealed class RevertCommand
     private async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
     {
         string name = _prefix.GetValue(session);
-        KeyRange range = _exact.GetValue(session) ? KeyRange.Only(Session.KeyBytes("key", name)) : KeyRange.Prefix(session.PrefixBytes(name));
+        KeyRange range = _exact.GetValue(session)
+            ? KeyRange.Only(Session.KeyBytes("key", name))
+            : KeyRange.Prefix(session.PrefixBytes(name));
         Moment to = _to.GetValue(session)!;
         string? target = _fromBackup.GetValue(session);
-        if (target is null && _archive.All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false }) is { } stray)
+        if (
+            target is null
+            && _archive.All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false })
+                is { } stray
+        )
         {
             throw new UsageException($"{stray.Name} needs --from-backup");
         }
@@ -80,13 +116,23 @@ internal sealed class RevertCommand
         {
             if (backup is not null)
             {
-                await backup.PrepareAsync(_archive, target!, to, namesAllLeased: _dryRun.GetValue(session), cancellationToken);
+                await backup.PrepareAsync(
+                    _archive,
+                    target!,
+                    to,
+                    namesAllLeased: _dryRun.GetValue(session),
+                    cancellationToken
+                );
                 return await ConfirmRevertAsync(session, backup, cancellationToken);
             }
 
             Moment revision = Moment.FromRevision(await MomentOption.ResolveAsync(session, to, cancellationToken));
             RevertResult preview = await session.Client.History.PreviewRevertAsync(range, revision, cancellationToken);
-            return await ConfirmRevertAsync(session, new HistoryRevert(session.Client.History, range, preview), cancellationToken);
+            return await ConfirmRevertAsync(
+                session,
+                new HistoryRevert(session.Client.History, range, preview),
+                cancellationToken
+            );
         }
         catch (OperationCanceledException e) when (!e.MayHaveBeenApplied() && backup is not { HasBegun: true })
         {
@@ -98,10 +144,15 @@ internal sealed class RevertCommand
             string message = failure.Message.Replace("with --revision", "with --to");
             if (_archive.SourceCluster(session) is null)
             {
-                message = message.TrimEnd('.') + ". Backups from before a restore or a recovery need --source-cluster; kvctl backup list shows them";
+                message =
+                    message.TrimEnd('.')
+                    + ". Backups from before a restore or a recovery need --source-cluster; kvctl backup list shows them";
             }
 
-            return ArchiveOptions.Report(session, new BackupException(failure.Error, $"revert: not applied: {message}", failure));
+            return ArchiveOptions.Report(
+                session,
+                new BackupException(failure.Error, $"revert: not applied: {message}", failure)
+            );
         }
     }
 
@@ -125,12 +176,18 @@ internal sealed class RevertCommand
             Summary: $"from revision {preview.Revision} back to {preview.To}",
             Nothing: $"nothing to revert from revision {preview.Revision} to {preview.To}; kvctl log shows when the prefix changed",
             Question: $"Revert {word} to revision {preview.To}",
-            Conflict: $"revert: {outcome}. The prefix changed after the preview; see kvctl log {word} --since {preview.Revision}. Then run this again");
+            Conflict: $"revert: {outcome}. The prefix changed after the preview; see kvctl log {word} --since {preview.Revision}. Then run this again"
+        );
         return ConfirmAsync(session, revert, words, cancellationToken);
     }
 
     /// <summary>Shows the preview, asks, and reverts.</summary>
-    private async Task<int> ConfirmAsync(Session session, IRevert revert, Wording words, CancellationToken cancellationToken)
+    private async Task<int> ConfirmAsync(
+        Session session,
+        IRevert revert,
+        Wording words,
+        CancellationToken cancellationToken
+    )
     {
         bool isFinal = _dryRun.GetValue(session) || revert.Preview.Puts + revert.Preview.Deletes == 0;
         await ShowAsync(session, revert, words, isFinal, cancellationToken);
@@ -141,7 +198,13 @@ internal sealed class RevertCommand
 
         // A printed command names no cluster. Pasted into another shell, its revision would be somebody else's change.
         string cluster = string.Join(',', session.Endpoints.Select(endpoint => endpoint.Authority));
-        if (!await _yes.ConfirmAsync(session, $"{words.Question} in the cluster at {cluster}? {Effects(revert.Preview)}.", cancellationToken))
+        if (
+            !await _yes.ConfirmAsync(
+                session,
+                $"{words.Question} in the cluster at {cluster}? {Effects(revert.Preview)}.",
+                cancellationToken
+            )
+        )
         {
             return ExitCode.NotFound;
         }
@@ -149,14 +212,23 @@ internal sealed class RevertCommand
         return await RevertAsync(session, revert, words, cancellationToken);
     }
 
-    private static string Effects(RevertResult result) => $"{TextFormat.Count(result.Puts, "key")} to restore, {result.Deletes} to delete";
+    private static string Effects(RevertResult result) =>
+        $"{TextFormat.Count(result.Puts, "key")} to restore, {result.Deletes} to delete";
 
     /// <param name="isFinal">True if no revert follows. Then the whole diff is shown.</param>
-    private async Task ShowAsync(Session session, IRevert revert, Wording words, bool isFinal, CancellationToken cancellationToken)
+    private async Task ShowAsync(
+        Session session,
+        IRevert revert,
+        Wording words,
+        bool isFinal,
+        CancellationToken cancellationToken
+    )
     {
         long keys = revert.Preview.Puts + revert.Preview.Deletes;
         int shown = isFinal ? int.MaxValue : ShownKeys;
-        IAsyncEnumerable<EntryDifference> changes = revert.ListAsync(shown, cancellationToken).Take((int)Math.Min(keys, shown));
+        IAsyncEnumerable<EntryDifference> changes = revert
+            .ListAsync(shown, cancellationToken)
+            .Take((int)Math.Min(keys, shown));
         if (!session.IsJson)
         {
             await PrintTextAsync(session.Io, changes, revert, words, omitted: keys - shown);
@@ -175,16 +247,26 @@ internal sealed class RevertCommand
         }
     }
 
-    private static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> changes, IRevert revert, Wording words, long omitted)
+    private static async Task PrintTextAsync(
+        CommandIo io,
+        IAsyncEnumerable<EntryDifference> changes,
+        IRevert revert,
+        Wording words,
+        long omitted
+    )
     {
         await DiffCommand.PrintTextAsync(io, changes, withValues: true);
         RevertResult preview = revert.Preview;
         string text = omitted > 0 ? $"and {omitted} more; --dry-run shows all\n" : "";
-        text += preview.Puts + preview.Deletes + preview.Leased == 0 ? $"{words.Nothing}\n" : $"{words.Summary}: {Effects(preview)}\n";
+        text +=
+            preview.Puts + preview.Deletes + preview.Leased == 0
+                ? $"{words.Nothing}\n"
+                : $"{words.Summary}: {Effects(preview)}\n";
         if (preview.Leased > 0)
         {
             long unnamed = preview.Leased - preview.LeasedKeys.Count;
-            text += $"left alone because of a lease: {TextFormat.Count(preview.Leased, "key")}\n"
+            text +=
+                $"left alone because of a lease: {TextFormat.Count(preview.Leased, "key")}\n"
                 + string.Concat(preview.LeasedKeys.Select(key => $"    {TerminalEscaper.Line(key.Span)}\n"))
                 + (unnamed > 0 ? $"    and {unnamed} more; {revert.ShowsAllLeased} shows them\n" : "");
         }
@@ -192,11 +274,19 @@ internal sealed class RevertCommand
         io.Write(text);
     }
 
-    private static async Task<int> RevertAsync(Session session, IRevert revert, Wording words, CancellationToken cancellationToken)
+    private static async Task<int> RevertAsync(
+        Session session,
+        IRevert revert,
+        Wording words,
+        CancellationToken cancellationToken
+    )
     {
         RevertResult preview = revert.Preview;
         Task<RevertResult> reverting = revert.ApplyAsync(cancellationToken);
-        if (await Task.WhenAny(reverting, Task.Delay(TimeSpan.FromSeconds(2), CancellationToken.None)) != reverting && !session.IsJson)
+        if (
+            await Task.WhenAny(reverting, Task.Delay(TimeSpan.FromSeconds(2), CancellationToken.None)) != reverting
+            && !session.IsJson
+        )
         {
             session.Note($"reverting {TextFormat.Count(preview.Puts + preview.Deletes, "key")}");
         }

@@ -11,13 +11,25 @@ internal static class DelCommand
     public static Command Create()
     {
         var key = new OptionalArgument("KEY", "The key.");
-        var prefix = new TextOption("--prefix", "P",
-            "Delete every key with this prefix, in one revision. If that is too large to be undone, says so first, and asks on a terminal.");
-        var dryRun = new FlagOption("--dry-run", "List the keys that would be deleted, and change nothing. Needs only the permission to read.");
+        var prefix = new TextOption(
+            "--prefix",
+            "P",
+            "Delete every key with this prefix, in one revision. If that is too large to be undone, says so first, and asks on a terminal."
+        );
+        var dryRun = new FlagOption(
+            "--dry-run",
+            "List the keys that would be deleted, and change nothing. Needs only the permission to read."
+        );
         var yes = new YesOption();
-        var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete, or if you decline.")
+        var command = new Command(
+            "del",
+            "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete, or if you decline."
+        )
         {
-            key, prefix, dryRun, yes,
+            key,
+            prefix,
+            dryRun,
+            yes,
         };
         command.Aliases.Add("delete");
         command.Aliases.Add("rm");
@@ -49,7 +61,11 @@ internal static class DelCommand
         JsonArrayPrinter json = new(session, "{\"keys\":");
         long count = 0;
         long leased = 0;
-        IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, new ListOptions { KeysOnly = true }, cancellationToken);
+        IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(
+            range,
+            new ListOptions { KeysOnly = true },
+            cancellationToken
+        );
         await foreach (StoreEntry entry in pages.SelectMany(page => page.Entries))
         {
             count++;
@@ -82,7 +98,12 @@ internal static class DelCommand
         return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    private static async Task<int> DeleteAsync(Session session, KeyRange range, YesOption yes, CancellationToken cancellationToken)
+    private static async Task<int> DeleteAsync(
+        Session session,
+        KeyRange range,
+        YesOption yes,
+        CancellationToken cancellationToken
+    )
     {
         if (range.IsOneKey)
         {
@@ -90,7 +111,11 @@ internal static class DelCommand
         }
 
         DeletionResponse? undoable = await CheckUndoAsync(session, range.Start, cancellationToken);
-        if (undoable is null && session.Io.IsInputTerminal && !await yes.ConfirmAsync(session, "Delete the keys anyway?", cancellationToken))
+        if (
+            undoable is null
+            && session.Io.IsInputTerminal
+            && !await yes.ConfirmAsync(session, "Delete the keys anyway?", cancellationToken)
+        )
         {
             return ExitCode.NotFound;
         }
@@ -99,7 +124,8 @@ internal static class DelCommand
         int code = Report(session, result);
         if (undoable is not null && result.Deleted > 0)
         {
-            string exception = undoable.Leased > 0 ? $"except for {TextFormat.Count(undoable.Leased, "key")} with a lease, " : "";
+            string exception =
+                undoable.Leased > 0 ? $"except for {TextFormat.Count(undoable.Leased, "key")} with a lease, " : "";
             session.Note($"{exception}to undo this: kvctl undo {result.Revision}");
         }
 
@@ -107,7 +133,11 @@ internal static class DelCommand
     }
 
     /// <returns>The cluster's preview if the deletion could be undone. Otherwise null, after a warning.</returns>
-    private static async Task<DeletionResponse?> CheckUndoAsync(Session session, ByteSequence prefix, CancellationToken cancellationToken)
+    private static async Task<DeletionResponse?> CheckUndoAsync(
+        Session session,
+        ByteSequence prefix,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
@@ -119,7 +149,8 @@ internal static class DelCommand
 
             session.Note($"warning: this deletion is too large to be undone, except from a backup. {preview.Obstacle}");
         }
-        catch (RaftStoreException failure) when (failure.Status is 403 or 404 or 410 or 429 or 504 || failure.Code == RaftStoreErrorCode.Timeout)
+        catch (RaftStoreException failure)
+            when (failure.Status is 403 or 404 or 410 or 429 or 504 || failure.Code == RaftStoreErrorCode.Timeout)
         {
             // A deletion must work in a store that is too busy for a long read, and for an account that may only write.
             session.Note($"warning: kvctl cannot tell whether this deletion could be undone. {failure.Detail}");

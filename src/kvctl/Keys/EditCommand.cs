@@ -10,7 +10,11 @@ namespace RaftStore.Kvctl.Keys;
 internal sealed class EditCommand
 {
     /// <summary>Standard JSON, and that of .NET's configuration files.</summary>
-    private static readonly JsonDocumentOptions[] JsonDialects = [default, new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip }];
+    private static readonly JsonDocumentOptions[] JsonDialects =
+    [
+        default,
+        new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip },
+    ];
 
     private readonly TextArgument _key = new("KEY", "The key. It is created if it does not exist.");
     private readonly YesOption _yes = new();
@@ -19,10 +23,14 @@ internal sealed class EditCommand
     public static Command Create()
     {
         EditCommand edit = new();
-        var command = new Command("edit", "Opens a value in $EDITOR, and saves it. The key keeps its lease. Asks before it empties a value or makes valid "
-            + "JSON invalid. Exits with 3 if the key changed meanwhile. If your text is not saved, it stays in a file.")
+        var command = new Command(
+            "edit",
+            "Opens a value in $EDITOR, and saves it. The key keeps its lease. Asks before it empties a value or makes valid "
+                + "JSON invalid. Exits with 3 if the key changed meanwhile. If your text is not saved, it stays in a file."
+        )
         {
-            edit._key, edit._yes,
+            edit._key,
+            edit._yes,
         };
         command.SetAction(isWrite: true, edit.RunAsync);
         return command;
@@ -40,7 +48,11 @@ internal sealed class EditCommand
         }
         catch (OperationCanceledException e)
         {
-            session.Note(e.MayHaveBeenApplied() ? "interrupted; the value may have been saved" : "interrupted; nothing was changed");
+            session.Note(
+                e.MayHaveBeenApplied()
+                    ? "interrupted; the value may have been saved"
+                    : "interrupted; nothing was changed"
+            );
             return e.MayHaveBeenApplied() ? ExitCode.Unknown : ExitCode.Unavailable;
         }
 
@@ -59,7 +71,11 @@ internal sealed class EditCommand
         string name = _key.GetValue(session);
         byte[] key = Session.KeyBytes("key", name);
         StoreEntry? stored = await session.Client.GetAsync(key, cancellationToken: cancellationToken);
-        if (stored is null && name.EndsWith('/') && await PrefixHint.TryNoteAsync(session, name, "list PREFIX", cancellationToken))
+        if (
+            stored is null
+            && name.EndsWith('/')
+            && await PrefixHint.TryNoteAsync(session, name, "list PREFIX", cancellationToken)
+        )
         {
             return ExitCode.NotFound;
         }
@@ -67,7 +83,9 @@ internal sealed class EditCommand
         stored ??= new StoreEntry(key, default);
         if (!DiffPrinter.IsText(stored.Value.Span))
         {
-            throw new UsageException("the value is not text, and an editor could damage it. Use kvctl get and kvctl put --file");
+            throw new UsageException(
+                "the value is not text, and an editor could damage it. Use kvctl get and kvctl put --file"
+            );
         }
 
         string draft = CreateDraft(stored);
@@ -81,12 +99,16 @@ internal sealed class EditCommand
             keepsDraft = !stored.Value.Span.SequenceEqual(edited);
             if (editorCode != 0)
             {
-                throw new UsageException($"the editor exited with {editorCode}, so nothing was changed. The variable EDITOR chooses the editor");
+                throw new UsageException(
+                    $"the editor exited with {editorCode}, so nothing was changed. The variable EDITOR chooses the editor"
+                );
             }
 
             if (!keepsDraft)
             {
-                session.Note("the value is unchanged, so nothing was saved. A graphical editor must wait for its window, as with EDITOR='code --wait'");
+                session.Note(
+                    "the value is unchanged, so nothing was saved. A graphical editor must wait for its window, as with EDITOR='code --wait'"
+                );
                 return ExitCode.Ok;
             }
 
@@ -100,7 +122,9 @@ internal sealed class EditCommand
             if (keepsDraft && File.Exists(draft))
             {
                 session.Note($"your text is kept in {draft}");
-                session.Note($"to compare it with the stored value: kvctl get {TextFormat.ShellWord(name)} | diff - {TextFormat.ShellWord(draft)}");
+                session.Note(
+                    $"to compare it with the stored value: kvctl get {TextFormat.ShellWord(name)} | diff - {TextFormat.ShellWord(draft)}"
+                );
             }
             else if (Directory.GetParent(draft) is { Exists: true } directory)
             {
@@ -109,7 +133,12 @@ internal sealed class EditCommand
         }
     }
 
-    private async Task<int> SaveAsync(Session session, StoreEntry stored, byte[] edited, CancellationToken cancellationToken)
+    private async Task<int> SaveAsync(
+        Session session,
+        StoreEntry stored,
+        byte[] edited,
+        CancellationToken cancellationToken
+    )
     {
         if (FindMistake(stored.Value, edited) is { } mistake)
         {
@@ -139,11 +168,15 @@ internal sealed class EditCommand
             // The key has ended with its lease, which is a change like any other.
         }
 
-        session.Note($"edit: not applied. The key changed while you edited it; see kvctl history {TextFormat.ShellWord(_key.GetValue(session))}");
+        session.Note(
+            $"edit: not applied. The key changed while you edited it; see kvctl history {TextFormat.ShellWord(_key.GetValue(session))}"
+        );
         return ExitCode.ConditionFailed;
     }
 
-    /// <summary>Writes the value into a directory that only this user can open, which also protects the editor's swap files.</summary>
+    /// <summary>
+    /// Writes the value into a directory that only this user can open, which also protects the editor's swap files.
+    /// </summary>
     private static string CreateDraft(StoreEntry stored)
     {
         try
@@ -155,12 +188,16 @@ internal sealed class EditCommand
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"no file for the editor can be written in {Path.GetTempPath()}. Set TMPDIR to another directory");
+            throw new UsageException(
+                $"no file for the editor can be written in {Path.GetTempPath()}. Set TMPDIR to another directory"
+            );
         }
     }
 
-    /// <summary>Runs the editor through a shell, because the variable may hold options. A cancellation leaves it open, because it may hold
-    /// unsaved text.</summary>
+    /// <summary>
+    /// Runs the editor through a shell, because the variable may hold options. A cancellation leaves it open, because
+    /// it may hold unsaved text.
+    /// </summary>
     /// <returns>Its exit code.</returns>
     private static async Task<int> RunEditorAsync(Session session, string draft, CancellationToken cancellationToken)
     {
@@ -177,10 +214,19 @@ internal sealed class EditCommand
         }
     }
 
-    /// <summary>Most editors end a file with a line break. It is dropped unless the value had one, because it would become part of a password or URL.</summary>
+    /// <summary>
+    /// Most editors end a file with a line break. It is dropped unless the value had one, because it would become part
+    /// of a password or URL.
+    /// </summary>
     private static async Task<byte[]> ReadDraftAsync(string draft, ByteSequence before)
     {
-        byte[] edited = await InputFile.ReadAsync("the value", "the editor's file", draft, Stream.Null, CancellationToken.None);
+        byte[] edited = await InputFile.ReadAsync(
+            "the value",
+            "the editor's file",
+            draft,
+            Stream.Null,
+            CancellationToken.None
+        );
         return edited is [.., (byte)'\n'] && before.Span is not [.., (byte)'\n'] ? edited[..^1] : edited;
     }
 

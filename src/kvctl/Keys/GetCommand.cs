@@ -10,17 +10,37 @@ internal static class GetCommand
     public static Command Create()
     {
         var key = new TextArgument("KEY", "The key.");
-        var meta = new FlagOption("--meta", "Print the key's revisions, version, size, time and author instead of its value.");
+        var meta = new FlagOption(
+            "--meta",
+            "Print the key's revisions, version, size, time and author instead of its value."
+        );
         MomentOption at = SharedOptions.At("Read the value");
-        var minRevision = new NumberOption<long>("--min-revision", "Wait until the serving node has this revision, such as the one of your last write.");
-        var maxStaleness = new DurationOption("--max-staleness", "With --consistency stale: skip nodes that may be further behind than this, such as 2s.");
-        var command = new Command("get", "Prints the value of a key, byte for byte. On a terminal, control characters are escaped.") { key, meta, at,
-            minRevision, maxStaleness };
+        var minRevision = new NumberOption<long>(
+            "--min-revision",
+            "Wait until the serving node has this revision, such as the one of your last write."
+        );
+        var maxStaleness = new DurationOption(
+            "--max-staleness",
+            "With --consistency stale: skip nodes that may be further behind than this, such as 2s."
+        );
+        var command = new Command(
+            "get",
+            "Prints the value of a key, byte for byte. On a terminal, control characters are escaped."
+        )
+        {
+            key,
+            meta,
+            at,
+            minRevision,
+            maxStaleness,
+        };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             if (session.Parsed.GetValue(maxStaleness) is not null && session.Consistency != ReadConsistency.Stale)
             {
-                throw new UsageException("--max-staleness goes with --consistency stale; a linearizable read is never stale");
+                throw new UsageException(
+                    "--max-staleness goes with --consistency stale; a linearizable read is never stale"
+                );
             }
 
             ReadOptions read = new()
@@ -36,7 +56,13 @@ internal static class GetCommand
         return command;
     }
 
-    private static async Task<int> RunAsync(Session session, string key, ReadOptions options, bool isMeta, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(
+        Session session,
+        string key,
+        ReadOptions options,
+        bool isMeta,
+        CancellationToken cancellationToken
+    )
     {
         GetResult result;
         try
@@ -53,13 +79,16 @@ internal static class GetCommand
             }
 
             session.Note(
-                $"get: the store did not reach revision {options.MinRevision} within {session.Timeout.TotalSeconds:0.###}s: it is at {reached}");
+                $"get: the store did not reach revision {options.MinRevision} within {session.Timeout.TotalSeconds:0.###}s: it is at {reached}"
+            );
             return ExitCode.Unavailable;
         }
 
         if (result.Entry is not { } item)
         {
-            session.Note($"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {TerminalEscaper.Line(key)}");
+            session.Note(
+                $"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {TerminalEscaper.Line(key)}"
+            );
             await PrefixHint.TryNoteAsync(session, key, "list PREFIX", cancellationToken);
             return ExitCode.NotFound;
         }
@@ -67,7 +96,12 @@ internal static class GetCommand
         if (session.IsJson)
         {
             long? stalenessMs = (long?)result.Staleness?.TotalMilliseconds;
-            ItemOutput output = ItemOutput.Of(item) with { Revision = result.Revision, Node = result.Node, StalenessMs = stalenessMs };
+            ItemOutput output = ItemOutput.Of(item) with
+            {
+                Revision = result.Revision,
+                Node = result.Node,
+                StalenessMs = stalenessMs,
+            };
             session.Print(Json.Line(AuthoredOutput.Of(output, item.LastChange), KeysJson.Default.ItemOutput));
         }
         else if (isMeta)
@@ -91,17 +125,20 @@ internal static class GetCommand
     private static string Meta(GetResult result, StoreEntry item)
     {
         string staleness = result.Staleness is { } age
-            ? $"staleness        at most {age.TotalMilliseconds:0} ms\n" : "";
+            ? $"staleness        at most {age.TotalMilliseconds:0} ms\n"
+            : "";
         return $"""
-            key              {TerminalEscaper.Line(item.Key.Span)}
-            size             {TextFormat.Count(item.Value.Length, "byte")}
-            create revision  {item.CreateRevision}
-            mod revision     {item.ModRevision}
-            version          {item.Version}
-            time             {ChangeFormat.Time(item.LastChange)}
-            author           {ChangeFormat.Author(item.LastChange)}
-            store revision   {result.Revision}
+                key              {TerminalEscaper.Line(item.Key.Span)}
+                size             {TextFormat.Count(item.Value.Length, "byte")}
+                create revision  {item.CreateRevision}
+                mod revision     {item.ModRevision}
+                version          {item.Version}
+                time             {ChangeFormat.Time(item.LastChange)}
+                author           {ChangeFormat.Author(item.LastChange)}
+                store revision   {result.Revision}
 
-            """ + (item.Lease == 0 ? "" : $"lease            {item.Lease}\n") + staleness;
+                """
+            + (item.Lease == 0 ? "" : $"lease            {item.Lease}\n")
+            + staleness;
     }
 }

@@ -9,9 +9,14 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary>A key and its value, as in the API: plain strings if both are UTF-8, else base64.</summary>
 internal sealed record PairOutput(string Key, string? Value, string Encoding)
 {
-    public static PairOutput Of(StoreEntry item, bool withValue = true) => Utf8.IsValid(item.Key.Span) && (!withValue || Utf8.IsValid(item.Value.Span))
-        ? new(item.Key.ToString(), withValue ? item.Value.ToString() : null, "utf8")
-        : new(Convert.ToBase64String(item.Key.Span), withValue ? Convert.ToBase64String(item.Value.Span) : null, "base64");
+    public static PairOutput Of(StoreEntry item, bool withValue = true) =>
+        Utf8.IsValid(item.Key.Span) && (!withValue || Utf8.IsValid(item.Value.Span))
+            ? new(item.Key.ToString(), withValue ? item.Value.ToString() : null, "utf8")
+            : new(
+                Convert.ToBase64String(item.Key.Span),
+                withValue ? Convert.ToBase64String(item.Value.Span) : null,
+                "base64"
+            );
 
     public static PairOutput OfKey(ByteSequence key) => Of(new StoreEntry(key, default), withValue: false);
 }
@@ -32,7 +37,8 @@ internal abstract record AuthoredOutput
     /// <summary>Adds the time and the author.</summary>
     /// <param name="info">Null if they are unknown.</param>
     public static T Of<T>(T output, ChangeInfo? info)
-        where T : AuthoredOutput => output with
+        where T : AuthoredOutput =>
+        output with
         {
             Time = info is null ? null : Moment.Format(info.Time),
             TimeInDoubt = ChangeFormat.IsInDoubt(info) ? true : null,
@@ -41,8 +47,15 @@ internal abstract record AuthoredOutput
         };
 }
 
-internal sealed record ItemOutput(string Key, string? Value, string Encoding, long CreateRevision, long ModRevision, long Version, string? Lease)
-    : AuthoredOutput
+internal sealed record ItemOutput(
+    string Key,
+    string? Value,
+    string Encoding,
+    long CreateRevision,
+    long ModRevision,
+    long Version,
+    string? Lease
+) : AuthoredOutput
 {
     /// <summary>Only for <c>get</c>: the store's revision.</summary>
     public long? Revision { get; init; }
@@ -65,7 +78,11 @@ internal sealed record PutOutput(bool Applied, long Revision, long? Version, lon
 
 /// <param name="Prev">Written even if null, which says that the key was new.</param>
 internal sealed record PutWithPrevOutput(
-    bool Applied, long Revision, long Version, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] ItemOutput? Prev);
+    bool Applied,
+    long Revision,
+    long Version,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] ItemOutput? Prev
+);
 
 internal sealed record CountOutput(long Count);
 
@@ -77,7 +94,10 @@ internal sealed record EventOutput(string Type, ItemOutput Item);
 
 internal sealed record CompactOutput(bool AlreadyCompacted);
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(PairOutput))]
 [JsonSerializable(typeof(ItemOutput))]
 [JsonSerializable(typeof(PutOutput))]

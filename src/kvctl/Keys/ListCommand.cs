@@ -20,15 +20,33 @@ internal static class ListCommand
         MomentOption at = SharedOptions.At("List the keys");
         var command = new Command(
             "list",
-            "Lists keys and values in byte order, all as of one revision. Each line is a key, a tab and its value, with control characters escaped.")
+            "Lists keys and values in byte order, all as of one revision. Each line is a key, a tab and its value, with control characters escaped."
+        )
         {
-            prefix, prefixOption, start, end, reverse, limit, keysOnly, count, at,
+            prefix,
+            prefixOption,
+            start,
+            end,
+            reverse,
+            limit,
+            keysOnly,
+            count,
+            at,
         };
         command.Aliases.Add("ls");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            KeyRange range = Range(session, prefix.GetValue(session), prefixOption.GetValue(session), start.GetValue(session), end.GetValue(session));
-            (long? limitValue, long? past) = (limit.GetValue(session), await at.ResolveAsync(session, cancellationToken));
+            KeyRange range = Range(
+                session,
+                prefix.GetValue(session),
+                prefixOption.GetValue(session),
+                start.GetValue(session),
+                end.GetValue(session)
+            );
+            (long? limitValue, long? past) = (
+                limit.GetValue(session),
+                await at.ResolveAsync(session, cancellationToken)
+            );
             var options = new ListOptions
             {
                 KeysOnly = keysOnly.GetValue(session),
@@ -38,12 +56,18 @@ internal static class ListCommand
                 Limit = limitValue,
             };
             return count.GetValue(session)
-                ? await CountAsync(session, range, past, cancellationToken) : await ListAsync(session, range, options, cancellationToken);
+                ? await CountAsync(session, range, past, cancellationToken)
+                : await ListAsync(session, range, options, cancellationToken);
         });
         return command;
     }
 
-    private static async Task<int> ListAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
+    private static async Task<int> ListAsync(
+        Session session,
+        KeyRange range,
+        ListOptions options,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
@@ -64,22 +88,38 @@ internal static class ListCommand
         {
             byte[] first = Session.KeyBytes("start", start ?? "");
             byte[] stop = Session.KeyBytes("end", end ?? "");
-            return stop.Length == 0 || first.AsSpan().SequenceCompareTo(stop) < 0 ? KeyRange.Between(first, stop)
+            return stop.Length == 0 || first.AsSpan().SequenceCompareTo(stop) < 0
+                ? KeyRange.Between(first, stop)
                 : throw new UsageException("--start must come before --end; to list the last key first, add --reverse");
         }
 
         return (prefix is not null && prefixOption is not null) || start is not null || end is not null
-            ? throw new UsageException("give either a prefix, or --start and --end") : KeyRange.Prefix(session.PrefixBytes(common));
+            ? throw new UsageException("give either a prefix, or --start and --end")
+            : KeyRange.Prefix(session.PrefixBytes(common));
     }
 
-    private static async Task<int> CountAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)
+    private static async Task<int> CountAsync(
+        Session session,
+        KeyRange range,
+        long? revision,
+        CancellationToken cancellationToken
+    )
     {
-        long count = await session.Client.CountAsync(range, new ListOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
+        long count = await session.Client.CountAsync(
+            range,
+            new ListOptions { Consistency = session.Consistency, Revision = revision },
+            cancellationToken
+        );
         session.Print(new(count), KeysJson.Default.CountOutput, $"{count}\n");
         return ExitCode.Ok;
     }
 
-    private static async Task<int> ListTextAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
+    private static async Task<int> ListTextAsync(
+        Session session,
+        KeyRange range,
+        ListOptions options,
+        CancellationToken cancellationToken
+    )
     {
         await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
         {
@@ -101,7 +141,12 @@ internal static class ListCommand
         return ExitCode.Ok;
     }
 
-    private static async Task<int> ListJsonAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
+    private static async Task<int> ListJsonAsync(
+        Session session,
+        KeyRange range,
+        ListOptions options,
+        CancellationToken cancellationToken
+    )
     {
         JsonArrayPrinter? json = null;
         long count = 0;
@@ -111,7 +156,14 @@ internal static class ListCommand
             count += page.Entries.Count;
             if (page.Entries.Count > 0)
             {
-                json.Add(string.Join(',', page.Entries.Select(item => Json.Serialize(ItemOutput.Of(item, !options.KeysOnly), KeysJson.Default.ItemOutput))));
+                json.Add(
+                    string.Join(
+                        ',',
+                        page.Entries.Select(item =>
+                            Json.Serialize(ItemOutput.Of(item, !options.KeysOnly), KeysJson.Default.ItemOutput)
+                        )
+                    )
+                );
             }
         }
 

@@ -12,18 +12,41 @@ internal static class PutCommand
     {
         var key = new TextArgument("KEY", "The key.");
         var value = new OptionalArgument("VALUE", "The value. - reads it from standard input, byte for byte.");
-        var file = new TextOption("--file", "FILE", "Read the value from this file, byte for byte. - is standard input.", "-f");
-        var ifRevision = new Option<long?>(
-            "--if-revision")
-        { Description = "Only if this revision was the last to change the key; 0: only if the key does not exist.", HelpName = "N" };
+        var file = new TextOption(
+            "--file",
+            "FILE",
+            "Read the value from this file, byte for byte. - is standard input.",
+            "-f"
+        );
+        var ifRevision = new Option<long?>("--if-revision")
+        {
+            Description = "Only if this revision was the last to change the key; 0: only if the key does not exist.",
+            HelpName = "N",
+        };
         var ifAbsent = new FlagOption("--if-absent", "Only if the key does not exist.");
         var prev = new FlagOption("--prev", "Print the value that was replaced.");
-        DurationOption ttl = SharedOptions.Ttl("TIME", "Delete the key after this time, such as 30s, unless it is written again.");
+        DurationOption ttl = SharedOptions.Ttl(
+            "TIME",
+            "Delete the key after this time, such as 30s, unless it is written again."
+        );
         var lease = new TextOption("--lease", "ID", "Delete the key when this lease ends; see lease grant.");
-        var once = new TextOption("--idempotency-key", "KEY",
-            "Apply the write at most once, even if the command is repeated with this idempotency key within 10 minutes.");
-        var command = new Command("put", "Writes a key. Exit code 0 means that a majority has the value on disk.") { key, value, file, ifRevision,
-            ifAbsent, prev, ttl, lease, once };
+        var once = new TextOption(
+            "--idempotency-key",
+            "KEY",
+            "Apply the write at most once, even if the command is repeated with this idempotency key within 10 minutes."
+        );
+        var command = new Command("put", "Writes a key. Exit code 0 means that a majority has the value on disk.")
+        {
+            key,
+            value,
+            file,
+            ifRevision,
+            ifAbsent,
+            prev,
+            ttl,
+            lease,
+            once,
+        };
         command.Aliases.Add("set");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
@@ -32,10 +55,18 @@ internal static class PutCommand
             string? text = value.GetValue(session);
             byte[] bytes = (text, file.GetValue(session)) switch
             {
-                (null, { } path) => await InputFile.ReadAsync("the value", "--file", path, session.Io.Input, cancellationToken),
+                (null, { } path) => await InputFile.ReadAsync(
+                    "the value",
+                    "--file",
+                    path,
+                    session.Io.Input,
+                    cancellationToken
+                ),
                 ("-", null) => await InputFile.ReadAsync("the value", session.Io.Input, cancellationToken),
                 ({ } given, null) => Session.Utf8Bytes("value", given),
-                (null, null) => throw new UsageException("VALUE is missing: - reads it from standard input, --file FILE from a file"),
+                (null, null) => throw new UsageException(
+                    "VALUE is missing: - reads it from standard input, --file FILE from a file"
+                ),
                 _ => throw new UsageException("give either a VALUE or --file, not both"),
             };
             if (text is ['@', .. var name] && File.Exists(name))
@@ -64,7 +95,9 @@ internal static class PutCommand
             PutResult result = await session.Client.PutAsync(keyBytes, bytes, putOptions, cancellationToken);
             if (result.Applied && bytes.Length == 0 && text != "")
             {
-                session.Note($"warning: the input was empty, so the value is now empty; to undo this: kvctl undo {result.Revision}");
+                session.Note(
+                    $"warning: the input was empty, so the value is now empty; to undo this: kvctl undo {result.Revision}"
+                );
             }
 
             return Report(session, putOptions, result);
@@ -72,23 +105,37 @@ internal static class PutCommand
         return command;
     }
 
-    private static WriteCondition Condition(long? ifRevision, bool ifAbsent) => (ifRevision, ifAbsent) switch
-    {
-        (not null, true) => throw new UsageException("give either --if-revision or --if-absent, not both"),
-        ( < 0, _) => throw new UsageException($"--if-revision {ifRevision} is negative"),
-        ({ } revision, _) => WriteCondition.IfRevision(revision),
-        (null, true) => WriteCondition.IfAbsent,
-        (null, false) => WriteCondition.None,
-    };
+    private static WriteCondition Condition(long? ifRevision, bool ifAbsent) =>
+        (ifRevision, ifAbsent) switch
+        {
+            (not null, true) => throw new UsageException("give either --if-revision or --if-absent, not both"),
+            (< 0, _) => throw new UsageException($"--if-revision {ifRevision} is negative"),
+            ({ } revision, _) => WriteCondition.IfRevision(revision),
+            (null, true) => WriteCondition.IfAbsent,
+            (null, false) => WriteCondition.None,
+        };
 
-    private static string ToJson(PutOptions options, PutResult result) => result switch
-    {
-        { Applied: false } => Json.Line(new(Applied: false, result.Revision, Version: null, result.CurrentModRevision), KeysJson.Default.PutOutput),
-        _ when options.WithPrevious => Json.Line(
-            new(Applied: true, result.Revision, result.Version, result.Previous is { } previous ? ItemOutput.Of(previous) : null),
-            KeysJson.Default.PutWithPrevOutput),
-        _ => Json.Line(new(Applied: true, result.Revision, result.Version, CurrentModRevision: null), KeysJson.Default.PutOutput),
-    };
+    private static string ToJson(PutOptions options, PutResult result) =>
+        result switch
+        {
+            { Applied: false } => Json.Line(
+                new(Applied: false, result.Revision, Version: null, result.CurrentModRevision),
+                KeysJson.Default.PutOutput
+            ),
+            _ when options.WithPrevious => Json.Line(
+                new(
+                    Applied: true,
+                    result.Revision,
+                    result.Version,
+                    result.Previous is { } previous ? ItemOutput.Of(previous) : null
+                ),
+                KeysJson.Default.PutWithPrevOutput
+            ),
+            _ => Json.Line(
+                new(Applied: true, result.Revision, result.Version, CurrentModRevision: null),
+                KeysJson.Default.PutOutput
+            ),
+        };
 
     /// <summary>Prints the result of a put, and returns the exit code.</summary>
     public static int Report(Session session, PutOptions options, PutResult result)
@@ -102,7 +149,11 @@ internal static class PutCommand
             session.Print($"revision {result.Revision}, version {result.Version}\n");
             if (options.WithPrevious)
             {
-                session.Print(result.Previous is { } previous ? $"previous {TerminalEscaper.Line(previous.Value.Span)}\n" : "previous (none)\n");
+                session.Print(
+                    result.Previous is { } previous
+                        ? $"previous {TerminalEscaper.Line(previous.Value.Span)}\n"
+                        : "previous (none)\n"
+                );
             }
         }
 
@@ -111,12 +162,15 @@ internal static class PutCommand
             return ExitCode.Ok;
         }
 
-        session.Note("not applied: the condition does not hold" + result.CurrentModRevision switch
-        {
-            null => "",
-            0 => " (the key does not exist)",
-            { } revision => $" (the key is at revision {revision})",
-        });
+        session.Note(
+            "not applied: the condition does not hold"
+                + result.CurrentModRevision switch
+                {
+                    null => "",
+                    0 => " (the key does not exist)",
+                    { } revision => $" (the key is at revision {revision})",
+                }
+        );
         return ExitCode.ConditionFailed;
     }
 }

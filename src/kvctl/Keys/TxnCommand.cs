@@ -16,15 +16,31 @@ internal static class TxnCommand
     public static Command Create()
     {
         var file = new TextArgument("FILE", "A file with the transaction as JSON. - reads it from standard input.");
-        var command = new Command("txn", "Reads and writes several keys in one transaction. It compares keys, then executes the success or the failure "
-            + "operations, all in one revision. Prints the response as JSON. Exit code 3 means that a comparison failed.\n\nA transaction looks like "
-            + "this:\n\n" + Example) { file };
+        var command = new Command(
+            "txn",
+            "Reads and writes several keys in one transaction. It compares keys, then executes the success or the failure "
+                + "operations, all in one revision. Prints the response as JSON. Exit code 3 means that a comparison failed.\n\nA transaction looks like "
+                + "this:\n\n"
+                + Example
+        )
+        {
+            file,
+        };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string path = file.GetValue(session);
-            byte[] transaction = await InputFile.ReadAsync("the transaction", "FILE", path, session.Io.Input, cancellationToken);
+            byte[] transaction = await InputFile.ReadAsync(
+                "the transaction",
+                "FILE",
+                path,
+                session.Io.Input,
+                cancellationToken
+            );
             CheckJson(path, transaction);
-            (bool succeeded, ReadOnlyMemory<byte> response) = await session.Client.CommitJsonAsync(transaction, cancellationToken);
+            (bool succeeded, ReadOnlyMemory<byte> response) = await session.Client.CommitJsonAsync(
+                transaction,
+                cancellationToken
+            );
             session.Print(Encoding.UTF8.GetString(response.Span) + "\n");
             return succeeded ? ExitCode.Ok : ExitCode.ConditionFailed;
         });
@@ -40,8 +56,12 @@ internal static class TxnCommand
         }
         catch (JsonException e)
         {
-            string position = e.LineNumber is { } line ? $" in line {line + 1}, at byte {e.BytePositionInLine + 1}" : "";
-            throw new UsageException($"{(path == "-" ? "standard input" : $"'{path}'")} is not JSON{position}; see kvctl txn --help");
+            string position = e.LineNumber is { } line
+                ? $" in line {line + 1}, at byte {e.BytePositionInLine + 1}"
+                : "";
+            throw new UsageException(
+                $"{(path == "-" ? "standard input" : $"'{path}'")} is not JSON{position}; see kvctl txn --help"
+            );
         }
     }
 }

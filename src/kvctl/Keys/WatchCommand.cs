@@ -12,13 +12,19 @@ internal static class WatchCommand
         var key = new OptionalArgument("KEY", "The key.");
         var prefix = new TextOption("--prefix", "P", "Watch all keys that begin with this instead; \"\" is every key.");
         var from = new MomentOption(
-            "--from-revision", "Begin with the changes of this revision, or with those after this age (10m) or time. Default: the next ones.", "--at");
+            "--from-revision",
+            "Begin with the changes of this revision, or with those after this age (10m) or time. Default: the next ones.",
+            "--at"
+        );
         var command = new Command(
             "watch",
             "Prints every change of a key or a prefix, until you press Ctrl-C. Each line is the revision, 'put', 'delete' or 'expire', the "
-            + "key and the new value. If a node dies, it continues on another one and misses nothing.")
+                + "key and the new value. If a node dies, it continues on another one and misses nothing."
+        )
         {
-            key, prefix, from,
+            key,
+            prefix,
+            from,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -51,7 +57,9 @@ internal static class WatchCommand
 
             // The watch must not wait for the hint, or it would miss the changes made meanwhile.
             using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            Task hinting = name is null ? Task.CompletedTask : PrefixHint.TryNoteAsync(session, name, "watch --prefix PREFIX", ended.Token);
+            Task hinting = name is null
+                ? Task.CompletedTask
+                : PrefixHint.TryNoteAsync(session, name, "watch --prefix PREFIX", ended.Token);
             try
             {
                 await foreach (WatchUpdate update in updates)
@@ -80,15 +88,24 @@ internal static class WatchCommand
         foreach (KeyChange change in update.Changes)
         {
             bool isPut = change.Kind == KeyChangeKind.Put;
-            text.Append($"{update.Revision}\t{ChangeFormat.Name(change.Kind)}\t{TerminalEscaper.Line(change.Entry.Key.Span)}");
+            text.Append(
+                $"{update.Revision}\t{ChangeFormat.Name(change.Kind)}\t{TerminalEscaper.Line(change.Entry.Key.Span)}"
+            );
             text.Append(isPut ? "\t" + TerminalEscaper.Line(change.Entry.Value.Span) : "").Append('\n');
         }
 
         return text.ToString();
     }
 
-    private static string ToJson(WatchUpdate update) => Json.Line(
-        new(update.Revision, update.Changes.Select(change =>
-            new EventOutput(ChangeFormat.Name(change.Kind), ItemOutput.Of(change.Entry, withValue: change.Kind == KeyChangeKind.Put)))),
-        KeysJson.Default.WatchOutput);
+    private static string ToJson(WatchUpdate update) =>
+        Json.Line(
+            new(
+                update.Revision,
+                update.Changes.Select(change => new EventOutput(
+                    ChangeFormat.Name(change.Kind),
+                    ItemOutput.Of(change.Entry, withValue: change.Kind == KeyChangeKind.Put)
+                ))
+            ),
+            KeysJson.Default.WatchOutput
+        );
 }

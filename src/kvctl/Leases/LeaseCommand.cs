@@ -10,7 +10,10 @@ internal static class LeaseCommand
     private const string HexHint = "Put 0x before an id from etcdctl or from a lock's key";
 
     public static Command Create() =>
-        new("lease", "Manages leases, whose keys are deleted when they expire. Attach a key with put --lease, or give it its own lease with put --ttl.")
+        new(
+            "lease",
+            "Manages leases, whose keys are deleted when they expire. Attach a key with put --lease, or give it its own lease with put --ttl."
+        )
         {
             CreateGrant(),
             CreateKeepAlive(),
@@ -57,7 +60,11 @@ internal static class LeaseCommand
     {
         TextArgument id = IdArgument();
         var once = new FlagOption("--once", "Renew it once.");
-        var command = new Command("keepalive", "Renews a lease until you press Ctrl-C, three times per time to live.") { id, once };
+        var command = new Command("keepalive", "Renews a lease until you press Ctrl-C, three times per time to live.")
+        {
+            id,
+            once,
+        };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             long lease = ParseId(id.GetValue(session));
@@ -68,7 +75,9 @@ internal static class LeaseCommand
                     return NotFound(session, lease);
                 }
 
-                session.Print(session.IsJson ? ToJson(renewed) : $"lease {lease} renewed, lives for {Seconds(renewed.Ttl)}\n");
+                session.Print(
+                    session.IsJson ? ToJson(renewed) : $"lease {lease} renewed, lives for {Seconds(renewed.Ttl)}\n"
+                );
                 if (once.GetValue(session))
                 {
                     return ExitCode.Ok;
@@ -85,9 +94,16 @@ internal static class LeaseCommand
         return command;
     }
 
-    /// <param name="outlastsOutages">Whether to go on while the cluster is unavailable, which the lease may well survive.</param>
+    /// <param name="outlastsOutages">
+    /// Whether to go on while the cluster is unavailable, which the lease may well survive.
+    /// </param>
     /// <returns>Null if the lease has ended.</returns>
-    private static async Task<LeaseStatus?> RenewAsync(Session session, long lease, bool outlastsOutages, CancellationToken cancellationToken)
+    private static async Task<LeaseStatus?> RenewAsync(
+        Session session,
+        long lease,
+        bool outlastsOutages,
+        CancellationToken cancellationToken
+    )
     {
         for (bool isNoted = false; ; isNoted = true)
         {
@@ -118,7 +134,11 @@ internal static class LeaseCommand
                 return NotFound(session, lease);
             }
 
-            session.Print(new(deleted), LeaseJson.Default.RevokeOutput, $"lease {lease} ended, {TextFormat.Count(deleted, "key")} deleted\n");
+            session.Print(
+                new(deleted),
+                LeaseJson.Default.RevokeOutput,
+                $"lease {lease} ended, {TextFormat.Count(deleted, "key")} deleted\n"
+            );
             return ExitCode.Ok;
         });
         return command;
@@ -140,8 +160,11 @@ internal static class LeaseCommand
             }
             else
             {
-                TablePrinter.Print(session.Io, ["id", "ttl", "remaining"],
-                    leases.Select(lease => new[] { $"{lease.Id}", Seconds(lease.Ttl), Seconds(lease.Remaining!.Value) }));
+                TablePrinter.Print(
+                    session.Io,
+                    ["id", "ttl", "remaining"],
+                    leases.Select(lease => new[] { $"{lease.Id}", Seconds(lease.Ttl), Seconds(lease.Remaining!.Value) })
+                );
             }
 
             return ExitCode.Ok;
@@ -161,8 +184,12 @@ internal static class LeaseCommand
                 return NotFound(session, asked);
             }
 
-            session.Print(session.IsJson ? ToJson(lease) : $"ttl {Seconds(lease.Ttl)}, remaining {Seconds(lease.Remaining!.Value)}\n"
-                + string.Concat(lease.Keys!.Select(key => DescribeKey(key, lease.Id))));
+            session.Print(
+                session.IsJson
+                    ? ToJson(lease)
+                    : $"ttl {Seconds(lease.Ttl)}, remaining {Seconds(lease.Remaining!.Value)}\n"
+                        + string.Concat(lease.Keys!.Select(key => DescribeKey(key, lease.Id)))
+            );
             return ExitCode.Ok;
         });
         return command;
@@ -173,7 +200,9 @@ internal static class LeaseCommand
     {
         string text = TerminalEscaper.Line(key.Span);
         string suffix = $"/{lease:x}";
-        return text.EndsWith(suffix, StringComparison.Ordinal) ? $"{text}\t(lock {text[..^suffix.Length]})\n" : $"{text}\n";
+        return text.EndsWith(suffix, StringComparison.Ordinal)
+            ? $"{text}\t(lock {text[..^suffix.Length]})\n"
+            : $"{text}\n";
     }
 
     private static int NotFound(Session session, long id)
@@ -182,11 +211,19 @@ internal static class LeaseCommand
         return ExitCode.NotFound;
     }
 
-    private static string Seconds(TimeSpan duration) => duration.TotalSeconds < 10 && duration.Milliseconds > 0
-        ? $"{duration.TotalSeconds:0.0}s"
-        : $"{Math.Floor(duration.TotalSeconds):0}s";
+    private static string Seconds(TimeSpan duration) =>
+        duration.TotalSeconds < 10 && duration.Milliseconds > 0
+            ? $"{duration.TotalSeconds:0.0}s"
+            : $"{Math.Floor(duration.TotalSeconds):0}s";
 
-    private static string ToJson(LeaseStatus lease) => Json.Line(
-        new($"{lease.Id}", (long)lease.Ttl.TotalMilliseconds, (long?)lease.Remaining?.TotalMilliseconds, lease.Keys?.Select(key => (ReadOnlyMemory<byte>)key)),
-        LeaseJson.Default.LeaseOutput);
+    private static string ToJson(LeaseStatus lease) =>
+        Json.Line(
+            new(
+                $"{lease.Id}",
+                (long)lease.Ttl.TotalMilliseconds,
+                (long?)lease.Remaining?.TotalMilliseconds,
+                lease.Keys?.Select(key => (ReadOnlyMemory<byte>)key)
+            ),
+            LeaseJson.Default.LeaseOutput
+        );
 }

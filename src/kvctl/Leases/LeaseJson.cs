@@ -6,7 +6,10 @@ internal sealed record LeaseOutput(string Id, long TtlMs, long? RemainingMs, IEn
 
 internal sealed record RevokeOutput(long Deleted);
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(LeaseOutput))]
 [JsonSerializable(typeof(RevokeOutput))]
 internal sealed partial class LeaseJson : JsonSerializerContext;

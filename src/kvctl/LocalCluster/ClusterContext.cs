@@ -3,11 +3,16 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
-/// <summary>What the commands of <c>kvctl cluster</c> share: the cluster's directory, the console, and a way to run other kvctl commands.</summary>
+/// <summary>
+/// What the commands of <c>kvctl cluster</c> share: the cluster's directory, the console, and a way to run other kvctl
+/// commands.
+/// </summary>
 internal sealed class ClusterContext
 {
-    /// <summary><c>kvctl check</c> sets this variable to the target node's address, so that a fault never hits another cluster's node with the same
-    /// name.</summary>
+    /// <summary>
+    /// <c>kvctl check</c> sets this variable to the target node's address, so that a fault never hits another cluster's
+    /// node with the same name.
+    /// </summary>
     public const string NodeAddressVariable = "RAFTSTORE_NODE_ADDRESS";
 
     private readonly KvctlRunner _kvctl;
@@ -17,9 +22,14 @@ internal sealed class ClusterContext
         (Io, _kvctl, Cancellation) = (io, kvctl, cancellationToken);
 
         // The wrappers in scripts/ set KVCTL_CHECKOUT.
-        string? checkout = Io.Variable("KVCTL_CHECKOUT"), directory = Io.Variable("DATA_DIR");
-        Cluster = new ClusterDirectory(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster"))));
-        (KvctlName, CommandName) = checkout is null ? ("kvctl", "kvctl cluster") : ("scripts/kvctl", "scripts/cluster.sh");
+        string? checkout = Io.Variable("KVCTL_CHECKOUT"),
+            directory = Io.Variable("DATA_DIR");
+        Cluster = new ClusterDirectory(
+            Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster")))
+        );
+        (KvctlName, CommandName) = checkout is null
+            ? ("kvctl", "kvctl cluster")
+            : ("scripts/kvctl", "scripts/cluster.sh");
         Invocation = directory is null ? CommandName : $"DATA_DIR={directory} {CommandName}";
     }
 
@@ -51,13 +61,21 @@ internal sealed class ClusterContext
     {
         if (!TryLoad())
         {
-            throw ClusterException.Usage($"There is no cluster in {Cluster.Root}"
-                + (Io.Variable(NodeAddressVariable) is null ? $"; start one with: {Invocation} up" : ": set DATA_DIR to its cluster's directory."));
+            throw ClusterException.Usage(
+                $"There is no cluster in {Cluster.Root}"
+                    + (
+                        Io.Variable(NodeAddressVariable) is null
+                            ? $"; start one with: {Invocation} up"
+                            : ": set DATA_DIR to its cluster's directory."
+                    )
+            );
         }
     }
 
-    /// <param name="discardLeftover">Whether to delete the files left by a failed attempt to create the cluster, if that attempt used a different base
-    /// port.</param>
+    /// <param name="discardLeftover">
+    /// Whether to delete the files left by a failed attempt to create the cluster, if that attempt used a different
+    /// base port.
+    /// </param>
     public bool TryLoad(bool discardLeftover = false)
     {
         if (!Cluster.TryLoad())
@@ -73,16 +91,22 @@ internal sealed class ClusterContext
                 return false;
             }
 
-            throw ClusterException.Usage($"""
+            throw ClusterException.Usage(
+                $"""
                 {Cluster.Root} holds a cluster on base port {Cluster.BasePort}.
                 To use it, leave out BASE_PORT. To start a second one, set DATA_DIR too.
                 To delete it and its data:  {Invocation} wipe
-                """);
+                """
+            );
         }
 
-        // Detect nodes that were removed with 'kvctl member remove'. On this machine, only a line in the node's log shows that the node was removed.
-        foreach (int node in Cluster.Nodes.Where(node =>
-            Cluster.Find(node) is null && Cluster.Tail(node, 5).Contains("was removed from its cluster")))
+        // Detect nodes that were removed with 'kvctl member remove'. On this machine, only a line in the node's log
+        // shows that the node was removed.
+        foreach (
+            int node in Cluster.Nodes.Where(node =>
+                Cluster.Find(node) is null && Cluster.Tail(node, 5).Contains("was removed from its cluster")
+            )
+        )
         {
             Cluster.Mark(node, "removed");
             PrintError($"n{node} was removed from the cluster, so it stays out.");
@@ -91,7 +115,10 @@ internal sealed class ClusterContext
         return true;
     }
 
-    /// <summary>Fails if no node is running. If this cluster is stopped, another cluster may be using its ports and would receive the requests.</summary>
+    /// <summary>
+    /// Fails if no node is running. If this cluster is stopped, another cluster may be using its ports and would
+    /// receive the requests.
+    /// </summary>
     public void RequireRunning()
     {
         if (Cluster.Nodes.All(node => Cluster.Find(node) is null))
@@ -101,8 +128,10 @@ internal sealed class ClusterContext
     }
 
     /// <summary>The entries of <c>kvctl member list</c>; empty if that command fails.</summary>
-    public async Task<MemberOutput[]> ListMembersAsync() => await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json
-        ? [.. JsonSerializer.Deserialize(json, AdminJson.Default.MemberListOutput)!.Members] : [];
+    public async Task<MemberOutput[]> ListMembersAsync() =>
+        await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json
+            ? [.. JsonSerializer.Deserialize(json, AdminJson.Default.MemberListOutput)!.Members]
+            : [];
 
     /// <summary>Runs another kvctl command as the last step, and propagates its exit code.</summary>
     public async Task ForwardAsync(params string[] args)
@@ -129,19 +158,23 @@ internal sealed class ClusterContext
         return code;
     }
 
-    /// <summary>Runs a kvctl command that needs no running node, and returns its exit code. Only its errors are shown.</summary>
+    /// <summary>
+    /// Runs a kvctl command that needs no running node, and returns its exit code. Only its errors are shown.
+    /// </summary>
     public Task<int> KvctlOfflineAsync(string[] args) => _kvctl(args, NestedIo(Stream.Null, Io.Error), Cancellation);
 
-    private CommandIo NestedIo(Stream? output, TextWriter error) => Io with
-    {
-        Output = output ?? Io.Output,
-        Error = error,
-        IsOutputTerminal = output is null && Io.IsOutputTerminal,
-        Environment = name => name switch
+    private CommandIo NestedIo(Stream? output, TextWriter error) =>
+        Io with
         {
-            "KVCTL_ENDPOINTS" => Cluster.Endpoints,
-            "KVCTL_CACERT" => Cluster.CaFile ?? Io.Environment(name),
-            _ => Io.Environment(name),
-        },
-    };
+            Output = output ?? Io.Output,
+            Error = error,
+            IsOutputTerminal = output is null && Io.IsOutputTerminal,
+            Environment = name =>
+                name switch
+                {
+                    "KVCTL_ENDPOINTS" => Cluster.Endpoints,
+                    "KVCTL_CACERT" => Cluster.CaFile ?? Io.Environment(name),
+                    _ => Io.Environment(name),
+                },
+        };
 }

@@ -20,7 +20,10 @@ internal sealed partial class ClusterDirectory(string root)
     public const int DefaultBasePort = 7400;
     public const int MaxNodes = 9;
 
-    /// <summary>How many bytes to read from the end of a log file: enough for the 200 lines that <c>kvctl cluster logs</c> shows.</summary>
+    /// <summary>
+    /// How many bytes to read from the end of a log file: enough for the 200 lines that <c>kvctl cluster logs</c>
+    /// shows.
+    /// </summary>
     private const int MaxTailBytes = 1 << 20;
 
     public string Root => root;
@@ -52,8 +55,12 @@ internal sealed partial class ClusterDirectory(string root)
 
     public string Endpoints => string.Join(',', Nodes.Select(ClientUrl));
 
-    /// <summary>True if the first start failed and left only unused files: no node is running, and no node has data.</summary>
-    public bool IsLeftover => !IsBootstrapped && Nodes.All(node => Find(node) is null)
+    /// <summary>
+    /// True if the first start failed and left only unused files: no node is running, and no node has data.
+    /// </summary>
+    public bool IsLeftover =>
+        !IsBootstrapped
+        && Nodes.All(node => Find(node) is null)
         && !Enumerable.Range(1, Size).Select(ReadIdentity).Any(FormedState().IsMatch);
 
     private string ZonesFile => Path.Combine(root, "run", "zones");
@@ -80,9 +87,16 @@ internal sealed partial class ClusterDirectory(string root)
     /// <summary>Returns the node's process; null if it is stopped.</summary>
     public NodeProcess? Find(int node) => NodeProcess.Find(RunFile(node, "pid"));
 
-    /// <summary>The node as a target of faults. It has an address only while it can respond, because another cluster may have taken its port.</summary>
+    /// <summary>
+    /// The node as a target of faults. It has an address only while it can respond, because another cluster may have
+    /// taken its port.
+    /// </summary>
     public ChaosNode Target(int node) =>
-        new($"n{node}", MemberId().Match(ReadIdentity(node)).Value, Find(node) is { IsPaused: false } ? new Uri(ClientUrl(node)) : null);
+        new(
+            $"n{node}",
+            MemberId().Match(ReadIdentity(node)).Value,
+            Find(node) is { IsPaused: false } ? new Uri(ClientUrl(node)) : null
+        );
 
     public SslClientAuthenticationOptions? ReadTls() => TlsFiles.Read("the CA", CaFile);
 
@@ -120,25 +134,55 @@ internal sealed partial class ClusterDirectory(string root)
         string tls = Path.Combine(TlsDirectory, $"n{node}");
         string[] token = File.Exists(RunFile(node, "token")) ? ["--join-token-file", RunFile(node, "token")] : [];
         string[] role = IsReadReplica(node) ? ["--read-replica"] : [];
-        string[] bootstrap = node > InitialSize || File.Exists(RunFile(node, "joins"))
-            ? ["--join", Endpoints, .. token, .. role]
-            : ["--cluster", string.Join(',', Enumerable.Range(1, InitialSize).Select(member => $"n{member}={PeerAddress(member)}"))];
-        string[] certificates = CaFile is not { } ca ? [] :
-        [
-            "--tls-cert", $"{tls}.crt", "--tls-key", $"{tls}.key",
-            "--peer-tls-cert", $"{tls}-peer.crt", "--peer-tls-key", $"{tls}-peer.key", "--peer-tls-ca", ca,
-        ];
+        string[] bootstrap =
+            node > InitialSize || File.Exists(RunFile(node, "joins"))
+                ? ["--join", Endpoints, .. token, .. role]
+                :
+                [
+                    "--cluster",
+                    string.Join(
+                        ',',
+                        Enumerable.Range(1, InitialSize).Select(member => $"n{member}={PeerAddress(member)}")
+                    ),
+                ];
+        string[] certificates = CaFile is not { } ca
+            ? []
+            :
+            [
+                "--tls-cert",
+                $"{tls}.crt",
+                "--tls-key",
+                $"{tls}.key",
+                "--peer-tls-cert",
+                $"{tls}-peer.crt",
+                "--peer-tls-key",
+                $"{tls}-peer.key",
+                "--peer-tls-ca",
+                ca,
+            ];
         Directory.CreateDirectory(Path.Combine(root, "run"));
         Directory.CreateDirectory(Path.Combine(root, "logs"));
         string[] command =
         [
-            .. server, "--name", $"n{node}", "--data", Data(node), "--listen", ClientUrl(node), "--peer-listen", PeerAddress(node),
-            "--enable-fault-injection", .. bootstrap, .. certificates, .. PlacementFlags(node),
+            .. server,
+            "--name",
+            $"n{node}",
+            "--data",
+            Data(node),
+            "--listen",
+            ClientUrl(node),
+            "--peer-listen",
+            PeerAddress(node),
+            "--enable-fault-injection",
+            .. bootstrap,
+            .. certificates,
+            .. PlacementFlags(node),
         ];
         return NodeProcess.TryStart(command, Log(node), RunFile(node, "pid"));
     }
 
-    public FileStream OpenLog(int node) => new(Log(node), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+    public FileStream OpenLog(int node) =>
+        new(Log(node), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
 
     /// <summary>Returns the last lines of a node's log; empty if it has none.</summary>
     public string Tail(int node, int lines)
@@ -159,7 +203,13 @@ internal sealed partial class ClusterDirectory(string root)
     /// <summary>Deletes the cluster's files by name, so that other files in the directory are kept.</summary>
     public void DeleteFiles()
     {
-        string[] names = [.. Enumerable.Range(1, Size).SelectMany(node => new[] { $"n{node}", $"n{node}.replaced" }), "run", "logs", "tls"];
+        string[] names =
+        [
+            .. Enumerable.Range(1, Size).SelectMany(node => new[] { $"n{node}", $"n{node}.replaced" }),
+            "run",
+            "logs",
+            "tls",
+        ];
         Array.ForEach(names, name => Delete(Path.Combine(root, name)));
         Delete(ConfigFile);
     }
@@ -183,12 +233,13 @@ internal sealed partial class ClusterDirectory(string root)
         return File.Exists(path) ? File.ReadAllText(path) : "";
     }
 
-    private string[] PlacementFlags(int node) => (Zones?.Split(',') is { } zones ? zones[(node - 1) % zones.Length].Split('=') : []) switch
-    {
-        [string zone, string priority] => ["--zone", zone, "--leader-priority", priority],
-        [string zone] => ["--zone", zone],
-        _ => [],
-    };
+    private string[] PlacementFlags(int node) =>
+        (Zones?.Split(',') is { } zones ? zones[(node - 1) % zones.Length].Split('=') : []) switch
+        {
+            [string zone, string priority] => ["--zone", zone, "--leader-priority", priority],
+            [string zone] => ["--zone", zone],
+            _ => [],
+        };
 
     private static void Touch(string path, string text = "")
     {

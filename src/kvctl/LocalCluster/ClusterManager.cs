@@ -5,7 +5,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
-/// <summary>Carries out one command of <c>kvctl cluster</c>. Failures are thrown as <see cref="ClusterException"/>.</summary>
+/// <summary>
+/// Carries out one command of <c>kvctl cluster</c>. Failures are thrown as <see cref="ClusterException"/>.
+/// </summary>
 internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supervisor)
 {
     private const int MaxBasePort = 65430;
@@ -21,7 +23,13 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
     public async Task UpAsync(string? size, bool useTls, string? zones)
     {
-        int? wanted = size switch { null => null, "3" => 3, "5" => 5, _ => throw ClusterException.Usage($"A cluster has 3 or 5 nodes, not '{size}'.") };
+        int? wanted = size switch
+        {
+            null => null,
+            "3" => 3,
+            "5" => 5,
+            _ => throw ClusterException.Usage($"A cluster has 3 or 5 nodes, not '{size}'."),
+        };
         bool isNew = !context.TryLoad(discardLeftover: true);
         CheckZones(zones, isNew);
         if (isNew)
@@ -30,16 +38,20 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
         else if (useTls && _cluster.CaFile is null)
         {
-            throw ClusterException.Usage($"{_cluster.Root} holds a cluster without TLS. To delete it and its data:  {context.Invocation} wipe");
+            throw ClusterException.Usage(
+                $"{_cluster.Root} holds a cluster without TLS. To delete it and its data:  {context.Invocation} wipe"
+            );
         }
         else if (_cluster.Voters.Length > wanted)
         {
-            throw ClusterException.Usage($"""
+            throw ClusterException.Usage(
+                $"""
                 {_cluster.Root} holds a cluster of {_cluster.Voters.Length}. To make it smaller, take nodes out one at a time:
                   {context.Invocation} remove {_cluster.Voters[^1]}
                 or start another one as well:
                   {context.BasePortHint} DATA_DIR={_cluster.Root}-{wanted} {context.CommandName} up {wanted}
-                """);
+                """
+            );
         }
 
         if (_cluster.Nodes.Any(node => _cluster.Find(node) is null))
@@ -68,11 +80,14 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         await context.KvctlAsync(["status"]);
         if (_cluster.BasePort != ClusterDirectory.DefaultBasePort || _cluster.CaFile is not null)
         {
-            context.Print($"\nSo that kvctl finds this cluster:\n  export KVCTL_ENDPOINTS={_cluster.Endpoints}"
-                + (_cluster.CaFile is { } ca ? $"\n  export KVCTL_CACERT={ca}" : ""));
+            context.Print(
+                $"\nSo that kvctl finds this cluster:\n  export KVCTL_ENDPOINTS={_cluster.Endpoints}"
+                    + (_cluster.CaFile is { } ca ? $"\n  export KVCTL_CACERT={ca}" : "")
+            );
         }
 
-        context.Print($"""
+        context.Print(
+            $"""
 
             Dashboard: {_cluster.ClientUrl(1)}/ui/
 
@@ -80,10 +95,14 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
               {context.KvctlName} put greeting hello
               {context.Invocation} kill leader && {context.KvctlName} get greeting
               {context.Invocation} status
-            """);
+            """
+        );
     }
 
-    /// <summary>Cleans up after a failed or interrupted <c>up</c>: stops the started nodes, or reports that they are still running.</summary>
+    /// <summary>
+    /// Cleans up after a failed or interrupted <c>up</c>: stops the started nodes, or reports that they are still
+    /// running.
+    /// </summary>
     public async Task AbortUpAsync(bool isInterrupted)
     {
         if (!_isStarting || supervisor.Started.Count == 0)
@@ -135,12 +154,14 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     {
         context.Load();
         string here = Environment.CurrentDirectory + Path.DirectorySeparatorChar;
-        context.Print($"{"NODE",-5} {"PROCESS",-8} {"PID",-8} {"CLIENTS",-23} LOG");
+        context.Print($"{"NODE", -5} {"PROCESS", -8} {"PID", -8} {"CLIENTS", -23} LOG");
         foreach (int node in _cluster.Nodes)
         {
-            (string state, string pid) = _cluster.Find(node) is { } process ? (process.IsPaused ? "paused" : "running", $"{process.Id}") : ("stopped", "-");
+            (string state, string pid) = _cluster.Find(node) is { } process
+                ? (process.IsPaused ? "paused" : "running", $"{process.Id}")
+                : ("stopped", "-");
             string log = _cluster.Log(node).StartsWith(here) ? _cluster.Log(node)[here.Length..] : _cluster.Log(node);
-            context.Print($"n{node,-4} {state,-8} {pid,-8} {_cluster.ClientUrl(node),-23} {log}");
+            context.Print($"n{node, -4} {state, -8} {pid, -8} {_cluster.ClientUrl(node), -23} {log}");
         }
 
         context.Print("");
@@ -158,23 +179,36 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
         if (word == ChaosNodes.Leader && !allowsLeader)
         {
-            throw ClusterException.Usage($"A stopped or paused node is not the leader. Give its number; see: {context.Invocation} status");
+            throw ClusterException.Usage(
+                $"A stopped or paused node is not the leader. Give its number; see: {context.Invocation} status"
+            );
         }
 
         ChaosNodes nodes = ChaosNodes.Of(Enumerable.Range(1, _cluster.Size).Select(_cluster.Target));
-        if (word == ChaosNodes.Leader && !(HasQuorum() && await nodes.WaitForLeaderAsync(_cluster.ReadTls(), LeaderTimeout, context.Cancellation)))
+        if (
+            word == ChaosNodes.Leader
+            && !(HasQuorum() && await nodes.WaitForLeaderAsync(_cluster.ReadTls(), LeaderTimeout, context.Cancellation))
+        )
         {
             throw new ClusterException($"No node reports a leader; see: {context.Invocation} status");
         }
 
         int node = int.Parse(nodes.Find(word).Name.AsSpan(1));
-        if (context.Io.Variable(ClusterContext.NodeAddressVariable) is { } address && !address.EndsWith($":{_cluster.ClientPort(node)}"))
+        if (
+            context.Io.Variable(ClusterContext.NodeAddressVariable) is { } address
+            && !address.EndsWith($":{_cluster.ClientPort(node)}")
+        )
         {
-            throw ClusterException.Usage($"{word} at {address} is not in {_cluster.Root}: set DATA_DIR to its cluster's directory.");
+            throw ClusterException.Usage(
+                $"{word} at {address} is not in {_cluster.Root}: set DATA_DIR to its cluster's directory."
+            );
         }
 
-        return _cluster.Nodes.Contains(node) ? node
-            : throw ClusterException.Usage($"n{node} was removed from this cluster; '{context.Invocation} add' adds another node.");
+        return _cluster.Nodes.Contains(node)
+            ? node
+            : throw ClusterException.Usage(
+                $"n{node} was removed from this cluster; '{context.Invocation} add' adds another node."
+            );
     }
 
     public async Task KillAsync(int node)
@@ -196,14 +230,20 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     {
         if (_cluster.Find(node) is { } process)
         {
-            context.Print(process.IsPaused ? $"n{node} is paused; wake it with: {context.Invocation} resume {node}" : $"n{node} is already running.");
+            context.Print(
+                process.IsPaused
+                    ? $"n{node} is paused; wake it with: {context.Invocation} resume {node}"
+                    : $"n{node} is already running."
+            );
             return;
         }
 
         await supervisor.RequireStartableAsync(node);
         supervisor.Launch(node);
         bool hasStarted = await supervisor.WaitUntilStartedAsync(node);
-        context.Print($"n{node} was started.{(hasStarted ? "" : $" It does not serve yet; see: {context.Invocation} logs {node}")}");
+        context.Print(
+            $"n{node} was started.{(hasStarted ? "" : $" It does not serve yet; see: {context.Invocation} logs {node}")}"
+        );
     }
 
     public Task PauseAsync(int node)
@@ -216,7 +256,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
     public Task ResumeAsync(int node)
     {
-        NodeProcess process = _cluster.Find(node) ?? throw new ClusterException($"n{node} is not running; start it with: {context.Invocation} start {node}");
+        NodeProcess process = _cluster.Find(node)
+            ?? throw new ClusterException($"n{node} is not running; start it with: {context.Invocation} start {node}");
         process.Resume();
         context.Print(process.IsPaused ? $"n{node} is running again." : $"n{node} was not paused.");
         return Task.CompletedTask;
@@ -232,13 +273,18 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     public Task HealAsync()
     {
         context.Load();
-        string[] running = [.. _cluster.Nodes.Where(node => _cluster.Find(node) is not null).Select(node => $"n{node}")];
+        string[] running =
+        [
+            .. _cluster.Nodes.Where(node => _cluster.Find(node) is not null).Select(node => $"n{node}"),
+        ];
         return ChaosAsync(["heal", .. running.Length < _cluster.Nodes.Length ? running : []]);
     }
 
     public async Task LogsAsync(int node, bool follow)
     {
-        await using FileStream log = File.Exists(_cluster.Log(node)) ? _cluster.OpenLog(node) : throw new ClusterException($"n{node} has no log yet.");
+        await using FileStream log = File.Exists(_cluster.Log(node))
+            ? _cluster.OpenLog(node)
+            : throw new ClusterException($"n{node} has no log yet.");
         context.Io.Write(ClusterDirectory.Tail(log, 200));
         while (follow)
         {
@@ -247,7 +293,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
     }
 
-    private bool HasQuorum() => 2 * _cluster.Voters.Count(node => _cluster.Find(node) is { IsPaused: false }) > _cluster.Voters.Length;
+    private bool HasQuorum() =>
+        2 * _cluster.Voters.Count(node => _cluster.Find(node) is { IsPaused: false }) > _cluster.Voters.Length;
 
     private static void RequireSignals(string advice)
     {
@@ -257,27 +304,37 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
     }
 
-    private NodeProcess Running(int node) => _cluster.Find(node) ?? throw new ClusterException($"n{node} is not running.");
+    private NodeProcess Running(int node) =>
+        _cluster.Find(node) ?? throw new ClusterException($"n{node} is not running.");
 
     private void CheckZones(string? zones, bool isNew)
     {
         if (zones is not null && !ClusterDirectory.AreZones(zones))
         {
-            throw ClusterException.Usage($"--zones '{zones}' is not a list of ZONE or ZONE=PRIORITY, such as a=10,b,c.");
+            throw ClusterException.Usage(
+                $"--zones '{zones}' is not a list of ZONE or ZONE=PRIORITY, such as a=10,b,c."
+            );
         }
 
         if (zones is not null && !isNew && zones != _cluster.Zones)
         {
-            throw ClusterException.Usage($"{_cluster.Root} holds a cluster with {(_cluster.Zones is null ? "no" : "other")} zones. "
-                + $"To delete it and its data:  {context.Invocation} wipe");
+            throw ClusterException.Usage(
+                $"{_cluster.Root} holds a cluster with {(_cluster.Zones is null ? "no" : "other")} zones. "
+                    + $"To delete it and its data:  {context.Invocation} wipe"
+            );
         }
     }
 
-    /// <summary>Waits until the nodes have published their zones, which they do just after the first election.</summary>
+    /// <summary>
+    /// Waits until the nodes have published their zones, which they do just after the first election.
+    /// </summary>
     private async Task WaitForZonesAsync()
     {
-        for (var waited = Stopwatch.StartNew(); _cluster.Zones is not null && waited.Elapsed < NodeSupervisor.ReadyTimeout;
-            await Task.Delay(NodeSupervisor.PollInterval, context.Cancellation))
+        for (
+            var waited = Stopwatch.StartNew();
+            _cluster.Zones is not null && waited.Elapsed < NodeSupervisor.ReadyTimeout;
+            await Task.Delay(NodeSupervisor.PollInterval, context.Cancellation)
+        )
         {
             if (await context.ListMembersAsync() is [_, ..] members && members.All(member => member.Zone is not null))
             {
@@ -302,7 +359,9 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
         if (Directory.Exists(_cluster.Root) && Directory.EnumerateFileSystemEntries(_cluster.Root).Any())
         {
-            throw ClusterException.Usage($"{_cluster.Root} holds files that are not a local cluster's: set DATA_DIR to another directory.");
+            throw ClusterException.Usage(
+                $"{_cluster.Root} holds files that are not a local cluster's: set DATA_DIR to another directory."
+            );
         }
 
         (_cluster.Size, _cluster.InitialSize, _cluster.BasePort) = (size, size, port);
@@ -313,7 +372,13 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         try
         {
             Directory.CreateDirectory(_cluster.Root);
-            string[] init = ["tls", "init", _cluster.TlsDirectory, .. Enumerable.Range(1, ClusterDirectory.MaxNodes).Select(node => $"n{node}")];
+            string[] init =
+            [
+                "tls",
+                "init",
+                _cluster.TlsDirectory,
+                .. Enumerable.Range(1, ClusterDirectory.MaxNodes).Select(node => $"n{node}"),
+            ];
             if (useTls && await context.KvctlOfflineAsync(init) != ExitCode.Ok)
             {
                 throw new ClusterException("The certificates could not be made; the reason is above.");

@@ -41,12 +41,23 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         // An earlier attempt to replace the node may already have replaced the member and moved its data aside.
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
-            // The old node is killed only after the cluster has accepted the replacement. The --force option is needed because the old node may still be
-            // running.
+            // The old node is killed only after the cluster has accepted the replacement. The --force option is needed
+            // because the old node may still be running.
             // A read replica needs no "member replace", because the new replica replaces the old member when it joins.
-            string[] replace = [.. context.TimeoutOr("30s"), "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"];
+            string[] replace =
+            [
+                .. context.TimeoutOr("30s"),
+                "member",
+                "replace",
+                $"n{node}",
+                "--peer",
+                _cluster.PeerAddress(node),
+                "--force",
+            ];
             _ = (_cluster.IsReadReplica(node) ? "" : await context.QueryAsync(replace))
-                ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
+                ?? throw new ClusterException(
+                    $"n{node} was not replaced; the reason is above. Its process and its data were left alone."
+                );
             _cluster.Find(node)?.Kill();
             await supervisor.WaitForExitAsync(NodeSupervisor.KillTimeout, node);
             ClusterDirectory.Delete(oldData);
@@ -65,8 +76,12 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
 
     public async Task AddNodeAsync(bool isReadReplica)
     {
-        int node = _cluster.Size < ClusterDirectory.MaxNodes ? _cluster.Size + 1
-            : throw ClusterException.Usage($"Nodes are numbered from 1 to {ClusterDirectory.MaxNodes}, and all numbers have been used.");
+        int node =
+            _cluster.Size < ClusterDirectory.MaxNodes
+                ? _cluster.Size + 1
+                : throw ClusterException.Usage(
+                    $"Nodes are numbered from 1 to {ClusterDirectory.MaxNodes}, and all numbers have been used."
+                );
         await supervisor.RequireStartableAsync(node);
         await CreateJoinTokenAsync(node);
         if (isReadReplica)
@@ -77,7 +92,9 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         _cluster.Size = node;
         _cluster.Save();
         await JoinAsync(node);
-        context.PrintError(isReadReplica ? $"n{node} has joined as a read replica." : $"n{node} has joined and has a vote.");
+        context.PrintError(
+            isReadReplica ? $"n{node} has joined as a read replica." : $"n{node} has joined and has a vote."
+        );
     }
 
     /// <summary>With authentication on, a node needs a token to join.</summary>
@@ -91,7 +108,9 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         }
 
         _ = await context.QueryAsync(["role", "set", "joins", "--admin", "members"])
-            ?? throw new ClusterException($"n{node} cannot join without a token, and you may not make one; the reason is above.");
+            ?? throw new ClusterException(
+                $"n{node} cannot join without a token, and you may not make one; the reason is above."
+            );
         await context.QueryAsync(["token", "delete", $"n{node}-joins"], TextWriter.Null);
         string token = await context.QueryAsync(["token", "create", $"n{node}-joins", "--role", "joins", "--ttl", "1h"])
             ?? throw new ClusterException($"n{node} got no token to join with; the reason is above.");
@@ -99,24 +118,32 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         writer.Write(token);
     }
 
-    /// <summary>Starts a node that joins the cluster, and waits until it is ready and, unless it is a read replica, has a vote.</summary>
+    /// <summary>
+    /// Starts a node that joins the cluster, and waits until it is ready and, unless it is a read replica, has a vote.
+    /// </summary>
     private async Task JoinAsync(int node)
     {
         supervisor.Launch(node);
         bool isReplica = _cluster.IsReadReplica(node);
         await (isReplica ? supervisor.WaitUntilReadyAsync(node) : Task.CompletedTask);
-        for (var waited = Stopwatch.StartNew(); !isReplica && !await IsHealthyVoterAsync(node);
-            await Task.Delay(5 * NodeSupervisor.PollInterval, context.Cancellation))
+        for (
+            var waited = Stopwatch.StartNew();
+            !isReplica && !await IsHealthyVoterAsync(node);
+            await Task.Delay(5 * NodeSupervisor.PollInterval, context.Cancellation)
+        )
         {
             if (_cluster.Find(node) is null)
             {
                 throw new ClusterException(
-                    $"{_cluster.Tail(node, 3)}n{node} ended instead of joining; its last lines are above, the rest in {_cluster.Log(node)}");
+                    $"{_cluster.Tail(node, 3)}n{node} ended instead of joining; its last lines are above, the rest in {_cluster.Log(node)}"
+                );
             }
 
             if (waited.Elapsed >= JoinTimeout)
             {
-                throw new ClusterException($"n{node} has no vote after {JoinTimeout.TotalSeconds} s; see: {context.Invocation} status");
+                throw new ClusterException(
+                    $"n{node} has no vote after {JoinTimeout.TotalSeconds} s; see: {context.Invocation} status"
+                );
             }
         }
 
@@ -130,5 +157,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
     }
 
     private async Task<bool> IsHealthyVoterAsync(int node) =>
-        (await context.ListMembersAsync()).Any(member => member.Name == $"n{node}" && member is { Role: "voter", Healthy: true });
+        (await context.ListMembersAsync()).Any(member =>
+            member.Name == $"n{node}" && member is { Role: "voter", Healthy: true }
+        );
 }

@@ -2,12 +2,18 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
-/// <summary>A server process that outlives kvctl and its terminal. The pid file includes the start time, so that a reused pid is never signalled.</summary>
+/// <summary>
+/// A server process that outlives kvctl and its terminal. The pid file includes the start time, so that a reused pid is
+/// never signalled.
+/// </summary>
 internal sealed partial record NodeProcess(int Id, bool IsPaused)
 {
-    /// <summary>A shell script that redirects output to the log file (passed as <c>$0</c>), and detaches from the terminal. On macOS, which has no
-    /// <c>setsid</c>, the script ignores the terminal's signals but does not detach.</summary>
-    private const string DetachScript = """trap '' HUP INT QUIT TSTP; exec $(command -v setsid) "$@" </dev/null >>"$0" 2>&1""";
+    /// <summary>
+    /// A shell script that redirects output to the log file (passed as <c>$0</c>), and detaches from the terminal. On
+    /// macOS, which has no <c>setsid</c>, the script ignores the terminal's signals but does not detach.
+    /// </summary>
+    private const string DetachScript =
+        """trap '' HUP INT QUIT TSTP; exec $(command -v setsid) "$@" </dev/null >>"$0" 2>&1""";
 
     private const int SigTerm = 15;
 
@@ -15,27 +21,44 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
 
     private static int SigCont => OperatingSystem.IsLinux() ? 18 : 19;
 
-    /// <summary>Returns the process that a pid file names; null if there is no file or the process has exited.</summary>
+    /// <summary>
+    /// Returns the process that a pid file names; null if there is no file or the process has exited.
+    /// </summary>
     public static NodeProcess? Find(string pidFile) =>
-        File.Exists(pidFile) && File.ReadAllText(pidFile).Trim().Split(' ', 2) is [var pid, var recorded]
-        && int.TryParse(pid, out int id) && id > 0
-        && Inspect(id) is (not ('Z' or 'X') and var state, var startTime) && startTime == recorded
-            ? new NodeProcess(id, IsPaused: state is 'T' or 't') : null;
+        File.Exists(pidFile)
+        && File.ReadAllText(pidFile).Trim().Split(' ', 2) is [var pid, var recorded]
+        && int.TryParse(pid, out int id)
+        && id > 0
+        && Inspect(id) is (not ('Z' or 'X') and var state, var startTime)
+        && startTime == recorded
+            ? new NodeProcess(id, IsPaused: state is 'T' or 't')
+            : null;
 
-    /// <summary>Starts a command, appends its output to a log and writes its pid file. Returns false if the process exited at once.</summary>
+    /// <summary>
+    /// Starts a command, appends its output to a log and writes its pid file. Returns false if the process exited at
+    /// once.
+    /// </summary>
     public static bool TryStart(string[] command, string log, string pidFile)
     {
         ProcessStartInfo start = OperatingSystem.IsWindows()
-            ? new("cmd.exe", $"/d /s /c \"{string.Join(' ', command.Select(word => $"\"{word}\""))} <NUL >>\"{log}\" 2>&1\"")
+            ? new(
+                "cmd.exe",
+                $"/d /s /c \"{string.Join(' ', command.Select(word => $"\"{word}\""))} <NUL >>\"{log}\" 2>&1\""
+            )
             {
                 UseShellExecute = true,
                 WindowStyle = ProcessWindowStyle.Hidden,
             }
-            : new("/bin/sh", ["-c", DetachScript, log, .. command]) { RedirectStandardInput = true, RedirectStandardOutput = true };
+            : new("/bin/sh", ["-c", DetachScript, log, .. command])
+            {
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+            };
         using Process process = Process.Start(start)!;
         if (start.RedirectStandardOutput)
         {
-            // Wait until the launch script closes its standard output. The script closes its output only once it is ignoring signals from the terminal.
+            // Wait until the launch script closes its standard output. The script closes its output only once it is
+            // ignoring signals from the terminal.
             process.StandardOutput.ReadToEnd();
         }
 
@@ -62,7 +85,10 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         }
     }
 
-    /// <summary>Sends SIGTERM, and resumes the process so that it can handle the signal. Windows has no SIGTERM, so the process is killed there.</summary>
+    /// <summary>
+    /// Sends SIGTERM, and resumes the process so that it can handle the signal. Windows has no SIGTERM, so the process
+    /// is killed there.
+    /// </summary>
     public void Terminate()
     {
         if (OperatingSystem.IsWindows())
@@ -85,8 +111,14 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         }
     }
 
-    /// <summary>Returns the state letter of a process, as in ps(1), and its start time as opaque text; null if there is no such process.</summary>
-    /// <remarks>On Unix, <see cref="Process"/> cannot detect a paused or zombie process, and its StartTime changes when the clock is set.</remarks>
+    /// <summary>
+    /// Returns the state letter of a process, as in ps(1), and its start time as opaque text; null if there is no such
+    /// process.
+    /// </summary>
+    /// <remarks>
+    /// On Unix, <see cref="Process"/> cannot detect a paused or zombie process, and its StartTime changes when the
+    /// clock is set.
+    /// </remarks>
     private static (char State, string StartTime)? Inspect(int id)
     {
         try
@@ -104,17 +136,28 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
                 return (fields[0][0], fields[19]);
             }
         }
-        catch (Exception e) when (e is IOException or ArgumentException or InvalidOperationException or System.ComponentModel.Win32Exception)
+        catch (Exception e)
+            when (e
+                    is IOException
+                        or ArgumentException
+                        or InvalidOperationException
+                        or System.ComponentModel.Win32Exception
+            )
         {
             return null;
         }
 
-        using Process ps = Process.Start(new ProcessStartInfo("ps", ["-o", "stat=", "-o", "lstart=", "-p", $"{id}"])
-        {
-            RedirectStandardOutput = true,
-            Environment = { ["LC_ALL"] = "C", ["TZ"] = "UTC" },
-        })!;
-        return ps.StandardOutput.ReadToEnd().Trim().Split(' ', 2, StringSplitOptions.TrimEntries) is [var state, var time] ? (state[0], time) : null;
+        using Process ps = Process.Start(
+            new ProcessStartInfo("ps", ["-o", "stat=", "-o", "lstart=", "-p", $"{id}"])
+            {
+                RedirectStandardOutput = true,
+                Environment = { ["LC_ALL"] = "C", ["TZ"] = "UTC" },
+            }
+        )!;
+        return
+            ps.StandardOutput.ReadToEnd().Trim().Split(' ', 2, StringSplitOptions.TrimEntries) is [var state, var time]
+            ? (state[0], time)
+            : null;
     }
 
     [LibraryImport("libc", EntryPoint = "kill")]
@@ -124,7 +167,9 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
     {
         if (Signal(Id, signal) != 0 && Inspect(Id) is not null)
         {
-            throw new ClusterException($"You may not signal process {Id}: run this as the user who started the cluster.");
+            throw new ClusterException(
+                $"You may not signal process {Id}: run this as the user who started the cluster."
+            );
         }
     }
 }

@@ -20,12 +20,18 @@ internal sealed class NodeSupervisor(ClusterContext context)
     /// <summary>The nodes that this command has started so far.</summary>
     public IReadOnlyList<int> Started => _started;
 
-    /// <summary>Fails if the server program is missing, or if another program listens on a port of a stopped node, because kvctl could mistake that
-    /// program for the node. Call this before changing anything.</summary>
+    /// <summary>
+    /// Fails if the server program is missing, or if another program listens on a port of a stopped node, because kvctl
+    /// could mistake that program for the node. Call this before changing anything.
+    /// </summary>
     public async Task RequireStartableAsync(params int[] nodes)
     {
         FindServer();
-        foreach (int port in nodes.Where(node => _cluster.Find(node) is null).SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) }))
+        foreach (
+            int port in nodes
+                .Where(node => _cluster.Find(node) is null)
+                .SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) })
+        )
         {
             try
             {
@@ -37,8 +43,14 @@ internal sealed class NodeSupervisor(ClusterContext context)
                 continue;
             }
 
-            throw new ClusterException($"Port {port} is in use, perhaps by another cluster"
-                + (_cluster.IsBootstrapped ? ": stop that first." : $". Choose others:\n  {context.BasePortHint} {context.Invocation} up"));
+            throw new ClusterException(
+                $"Port {port} is in use, perhaps by another cluster"
+                    + (
+                        _cluster.IsBootstrapped
+                            ? ": stop that first."
+                            : $". Choose others:\n  {context.BasePortHint} {context.Invocation} up"
+                    )
+            );
         }
     }
 
@@ -52,12 +64,18 @@ internal sealed class NodeSupervisor(ClusterContext context)
             return;
         }
 
-        // An initial member must not restart without its data. If all members restarted without data, they would bootstrap an empty cluster that looks like the
-        // old one.
-        if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
+        // An initial member must not restart without its data. If all members restarted without data, they would
+        // bootstrap an empty cluster that looks like the old one.
+        if (
+            node <= _cluster.InitialSize
+            && _cluster.IsBootstrapped
+            && !File.Exists(_cluster.RunFile(node, "joins"))
+            && !Directory.Exists(_cluster.Data(node))
+        )
         {
             throw new ClusterException(
-                $"n{node} has lost its data, including its votes, so it must not restart. Replace it:  {context.Invocation} replace {node}");
+                $"n{node} has lost its data, including its votes, so it must not restart. Replace it:  {context.Invocation} replace {node}"
+            );
         }
 
         // The server refuses unknown RAFTSTORE_ variables.
@@ -76,13 +94,20 @@ internal sealed class NodeSupervisor(ClusterContext context)
         return WaitForExitAsync(StopTimeout, nodes);
     }
 
-    /// <summary>Waits until the nodes have exited, and kills any node that still runs after the timeout. Ctrl-C does not interrupt this method.</summary>
+    /// <summary>
+    /// Waits until the nodes have exited, and kills any node that still runs after the timeout. Ctrl-C does not
+    /// interrupt this method.
+    /// </summary>
     public async Task WaitForExitAsync(TimeSpan timeout, params int[] nodes)
     {
         var waited = Stopwatch.StartNew();
         foreach (int node in nodes)
         {
-            for (bool isKilled = false; _cluster.Find(node) is { } process; await Task.Delay(PollInterval, CancellationToken.None))
+            for (
+                bool isKilled = false;
+                _cluster.Find(node) is { } process;
+                await Task.Delay(PollInterval, CancellationToken.None)
+            )
             {
                 if (!isKilled && waited.Elapsed >= timeout)
                 {
@@ -100,15 +125,23 @@ internal sealed class NodeSupervisor(ClusterContext context)
     {
         if (await WaitForProbeAsync("/readyz", ReadyTimeout, nodes) is [_, ..] waiting)
         {
-            throw new ClusterException($"Not ready after {ReadyTimeout.TotalSeconds} s: {string.Join(' ', waiting)}. Their logs are in {_cluster.Root}/logs/.");
+            throw new ClusterException(
+                $"Not ready after {ReadyTimeout.TotalSeconds} s: {string.Join(' ', waiting)}. Their logs are in {_cluster.Root}/logs/."
+            );
         }
     }
 
-    /// <summary>Waits until a node has loaded its data. Unlike readiness, that needs no quorum. Returns false if the node is still starting.</summary>
+    /// <summary>
+    /// Waits until a node has loaded its data. Unlike readiness, that needs no quorum. Returns false if the node is
+    /// still starting.
+    /// </summary>
     public async Task<bool> WaitUntilStartedAsync(int node) =>
-        await WaitForProbeAsync(_cluster.IsBootstrapped ? "/readyz/serializable_read" : "/livez", StartTimeout, node) is [];
+        await WaitForProbeAsync(_cluster.IsBootstrapped ? "/readyz/serializable_read" : "/livez", StartTimeout, node)
+            is [];
 
-    /// <summary>Returns the names of the nodes that still fail the probe after the timeout. Fails if a node has exited.</summary>
+    /// <summary>
+    /// Returns the names of the nodes that still fail the probe after the timeout. Fails if a node has exited.
+    /// </summary>
     private async Task<List<string>> WaitForProbeAsync(string path, TimeSpan timeout, params int[] nodes)
     {
         using var probe = new NodeProbe(_cluster.ReadTls(), context.Cancellation);
@@ -120,9 +153,16 @@ internal sealed class NodeSupervisor(ClusterContext context)
                 if (_cluster.Find(node) is null)
                 {
                     string tail = _cluster.Tail(node, 5);
-                    bool isPortTaken = !_cluster.IsBootstrapped && tail.Contains("in use", StringComparison.OrdinalIgnoreCase);
-                    throw new ClusterException($"{tail}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
-                        + (isPortTaken ? $"\nIf another program has the port, choose others: {context.BasePortHint} {context.Invocation} up" : ""));
+                    bool isPortTaken =
+                        !_cluster.IsBootstrapped && tail.Contains("in use", StringComparison.OrdinalIgnoreCase);
+                    throw new ClusterException(
+                        $"{tail}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
+                            + (
+                                isPortTaken
+                                    ? $"\nIf another program has the port, choose others: {context.BasePortHint} {context.Invocation} up"
+                                    : ""
+                            )
+                    );
                 }
 
                 using HttpResponseMessage? response = await probe.GetAsync(new Uri(_cluster.ClientUrl(node) + path));
@@ -139,18 +179,29 @@ internal sealed class NodeSupervisor(ClusterContext context)
         }
     }
 
-    /// <summary>Returns the command that runs the server. kvctl also looks for the server in the directory where the build scripts put it.</summary>
+    /// <summary>
+    /// Returns the command that runs the server. kvctl also looks for the server in the directory where the build
+    /// scripts put it.
+    /// </summary>
     private string[] FindServer()
     {
         string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
-        string[] candidates = context.Io.Variable("RAFTSTORE") is { } given ? [given] :
-        [
-            Path.Combine(AppContext.BaseDirectory, name), Path.Combine(AppContext.BaseDirectory, "..", "raftstore", "raftstore.dll"),
-            .. (context.Io.Variable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
-                .Select(directory => Path.Combine(directory, name)),
-        ];
-        string server = Path.GetFullPath(candidates.FirstOrDefault(File.Exists)
-            ?? throw ClusterException.Usage($"The server {context.Io.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."));
+        string[] candidates = context.Io.Variable("RAFTSTORE") is { } given
+            ? [given]
+            :
+            [
+                Path.Combine(AppContext.BaseDirectory, name),
+                Path.Combine(AppContext.BaseDirectory, "..", "raftstore", "raftstore.dll"),
+                .. (context.Io.Variable("PATH") ?? "")
+                    .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
+                    .Select(directory => Path.Combine(directory, name)),
+            ];
+        string server = Path.GetFullPath(
+            candidates.FirstOrDefault(File.Exists)
+                ?? throw ClusterException.Usage(
+                    $"The server {context.Io.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."
+                )
+        );
         return server.EndsWith(".dll") ? ["dotnet", server] : [server];
     }
 }

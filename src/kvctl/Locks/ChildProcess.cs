@@ -18,32 +18,59 @@ internal static partial class ChildProcess
     private const int StopSignal = 19;
     private const nint IgnoreHandler = 1;
 
-    /// <summary>SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM. By default they would end only kvctl, and the child would run on without the lock.</summary>
-    private static readonly PosixSignal[] SurvivedSignals = [PosixSignal.SIGHUP, PosixSignal.SIGQUIT, (PosixSignal)10, (PosixSignal)12, (PosixSignal)14];
+    /// <summary>
+    /// SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM. By default they would end only kvctl, and the child would run on
+    /// without the lock.
+    /// </summary>
+    private static readonly PosixSignal[] SurvivedSignals =
+    [
+        PosixSignal.SIGHUP,
+        PosixSignal.SIGQUIT,
+        (PosixSignal)10,
+        (PosixSignal)12,
+        (PosixSignal)14,
+    ];
 
-    /// <summary>How long the child may clean up after Ctrl-C or SIGTERM. kvctl itself ends a minute after those, and the child must be gone by then.</summary>
+    /// <summary>
+    /// How long the child may clean up after Ctrl-C or SIGTERM. kvctl itself ends a minute after those, and the child
+    /// must be gone by then.
+    /// </summary>
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(25);
 
     /// <summary>Starts a program, and waits until it has ended.</summary>
-    /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM. The child and its descendants get both, the first from the terminal.</param>
+    /// <param name="interrupted">
+    /// Cancelled by Ctrl-C or SIGTERM. The child and its descendants get both, the first from the terminal.
+    /// </param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the program was killed because the lock was lost.</returns>
     /// <exception cref="Win32Exception">The program cannot be run.</exception>
     /// <exception cref="AggregateException">A process could not be killed.</exception>
-    public static async Task<int?> RunAsync(ProcessStartInfo start, CancellationToken interrupted, CancellationToken lost)
+    public static async Task<int?> RunAsync(
+        ProcessStartInfo start,
+        CancellationToken interrupted,
+        CancellationToken lost
+    )
     {
-        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true))];
+        List<PosixSignalRegistration> survived =
+        [
+            .. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true)),
+        ];
         try
         {
             using Process process = Start(start);
             int id = process.Id;
-            using var forwarding = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => SignalTree(id, TerminateSignal));
+            using var forwarding = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ =>
+                SignalTree(id, TerminateSignal)
+            );
             using var end = CancellationTokenSource.CreateLinkedTokenSource(lost);
-            using CancellationTokenRegistration grace = interrupted.Register(() => end.CancelAfter(InterruptGracePeriod));
+            using CancellationTokenRegistration grace = interrupted.Register(() =>
+                end.CancelAfter(InterruptGracePeriod)
+            );
             await process.WaitForExitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!process.HasExited)
             {
-                // Kill reads all of /proc for each descendant, which can take seconds. None may work meanwhile, beside the lock's next holder.
+                // Kill reads all of /proc for each descendant, which can take seconds. None may work meanwhile, beside
+                // the lock's next holder.
                 SignalTree(id, StopSignal);
                 process.Kill(entireProcessTree: true);
                 await process.WaitForExitAsync(CancellationToken.None);
@@ -57,7 +84,10 @@ internal static partial class ChildProcess
         }
     }
 
-    /// <summary>Signals a process, and on Linux its present descendants too. They are found first, because a shell that ends would orphan them.</summary>
+    /// <summary>
+    /// Signals a process, and on Linux its present descendants too. They are found first, because a shell that ends
+    /// would orphan them.
+    /// </summary>
     private static void SignalTree(int root, int signal)
     {
         string[] directories = OperatingSystem.IsLinux() ? Directory.GetDirectories("/proc") : [];
@@ -87,7 +117,10 @@ internal static partial class ChildProcess
         }
     }
 
-    /// <summary>Starts a program from the PATH. .NET would look beside kvctl and in the current directory first, where anybody may have put a file.</summary>
+    /// <summary>
+    /// Starts a program from the PATH. .NET would look beside kvctl and in the current directory first, where anybody
+    /// may have put a file.
+    /// </summary>
     /// <exception cref="Win32Exception">The program cannot be run.</exception>
     private static Process Start(ProcessStartInfo start)
     {
@@ -95,7 +128,9 @@ internal static partial class ChildProcess
         if (!file.Contains('/'))
         {
             string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin:/bin").Split(':');
-            file = directories.Select(directory => Path.Combine(directory, start.FileName)).FirstOrDefault(IsExecutable);
+            file = directories
+                .Select(directory => Path.Combine(directory, start.FileName))
+                .FirstOrDefault(IsExecutable);
         }
 
         if (file is null || Access(file, ExecuteAccess) != 0)
@@ -108,10 +143,12 @@ internal static partial class ChildProcess
             throw new Win32Exception(IsDirectory);
         }
 
-        // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does nothing is not inherited.
+        // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does
+        // nothing is not inherited.
         SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
 
-        // Ctrl-Z would stop the renewals, but not every process of the child. So kvctl ignores SIGTSTP, and the child inherits that.
+        // Ctrl-Z would stop the renewals, but not every process of the child. So kvctl ignores SIGTSTP, and the child
+        // inherits that.
         SetHandler(OperatingSystem.IsLinux() ? 20 : 18, IgnoreHandler);
 
         // Path.GetFullPath would remove ".." without following symbolic links.

@@ -6,7 +6,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Locks;
 
-/// <summary><c>kvctl lock</c> holds a lock, optionally while a command runs. <c>kvctl elect</c> campaigns in an election.</summary>
+/// <summary>
+/// <c>kvctl lock</c> holds a lock, optionally while a command runs. <c>kvctl elect</c> campaigns in an election.
+/// </summary>
 internal static class LockCommand
 {
     /// <summary>How long the command waits silently before it prints what it is waiting for.</summary>
@@ -18,17 +20,25 @@ internal static class LockCommand
     public static Command Create()
     {
         var name = new TextArgument("NAME", "The lock's name.");
-        var program = new Argument<string[]>("COMMAND") { Description = "Runs while the lock is held.", Arity = ArgumentArity.ZeroOrMore };
+        var program = new Argument<string[]>("COMMAND")
+        {
+            Description = "Runs while the lock is held.",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
         (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "lock",
             "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND ends, or until you press Ctrl-C. "
-            + "Returns COMMAND's exit code, or 127 if it cannot be run. "
-            + "After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it kills COMMAND and its children, and returns 1. "
-            + "COMMAND gets the fencing token in RAFTSTORE_FENCE. Its writes through kvctl are refused once the lock is lost; other "
-            + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl.")
+                + "Returns COMMAND's exit code, or 127 if it cannot be run. "
+                + "After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it kills COMMAND and its children, and returns 1. "
+                + "COMMAND gets the fencing token in RAFTSTORE_FENCE. Its writes through kvctl are refused once the lock is lost; other "
+                + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl."
+        )
         {
-            name, program, ttl, wait,
+            name,
+            program,
+            ttl,
+            wait,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -45,10 +55,19 @@ internal static class LockCommand
 
             if (name.GetValue(session) is "list" or "ls" && !session.Parsed.Tokens.Any(token => token.Value == "--"))
             {
-                throw new UsageException($"to list the locks, use kvctl locks. For a lock of that name, use kvctl lock -- {name.GetValue(session)}");
+                throw new UsageException(
+                    $"to list the locks, use kvctl locks. For a lock of that name, use kvctl lock -- {name.GetValue(session)}"
+                );
             }
 
-            await using ILockHandle? held = await AcquireAsync(session, name.GetValue(session), value: null, ttl, wait, cancellationToken);
+            await using ILockHandle? held = await AcquireAsync(
+                session,
+                name.GetValue(session),
+                value: null,
+                ttl,
+                wait,
+                cancellationToken
+            );
             if (held is null)
             {
                 return ExitCode.NotFound;
@@ -72,9 +91,13 @@ internal static class LockCommand
         var command = new Command(
             "elect",
             "Campaigns in a leader election. Once elected, it writes VALUE to the key NAME, and stays elected until you press Ctrl-C. Others can read or "
-            + "watch the key; it is deleted when there is no leader.")
+                + "watch the key; it is deleted when there is no leader."
+        )
         {
-            name, value, ttl, wait,
+            name,
+            value,
+            ttl,
+            wait,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -93,20 +116,29 @@ internal static class LockCommand
         return command;
     }
 
-    /// <summary>Without a <c>--</c> before COMMAND, the parser would take some of its arguments for kvctl's own.</summary>
+    /// <summary>
+    /// Without a <c>--</c> before COMMAND, the parser would take some of its arguments for kvctl's own.
+    /// </summary>
     /// <returns>The error, or null. It is also null for any other command.</returns>
     public static string? FindAmbiguity(ParseResult parsed)
     {
-        if (parsed.CommandResult.Command.Name != "lock" || parsed.GetResult("COMMAND")?.Tokens is not [var first, ..] words)
+        if (
+            parsed.CommandResult.Command.Name != "lock"
+            || parsed.GetResult("COMMAND")?.Tokens is not [var first, ..] words
+        )
         {
             return null;
         }
 
         int typedWords = parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, first)).Count();
-        return typedWords > words.Count ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND" : null;
+        return typedWords > words.Count
+            ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND"
+            : null;
     }
 
-    /// <summary>.NET replaces invalid bytes, so COMMAND would get other arguments or variables than kvctl did.</summary>
+    /// <summary>
+    /// .NET replaces invalid bytes, so COMMAND would get other arguments or variables than kvctl did.
+    /// </summary>
     private static void RefuseInvalidUtf8(string[] words)
     {
         Array.ForEach(words, word => Session.Utf8Bytes("argument of COMMAND", word));
@@ -114,18 +146,38 @@ internal static class LockCommand
         {
             if ($"{name}={value}".Contains('\uFFFD'))
             {
-                throw new UsageException($"the variable {name} is not valid UTF-8, so COMMAND cannot get it. Unset it, or set it within COMMAND");
+                throw new UsageException(
+                    $"the variable {name} is not valid UTF-8, so COMMAND cannot get it. Unset it, or set it within COMMAND"
+                );
             }
         }
     }
 
     private static (DurationOption Ttl, DurationOption Wait) CreateOptions() =>
-    (
-        new("--ttl", "The lease's time to live: how soon the lock is released if this process dies or hangs.", "10s") { HelpName = "TIME" },
-        new("--wait", "Give up after this time, with exit code 1. Default: never.") { HelpName = "TIME", AllowsZero = true });
+        (
+            new(
+                "--ttl",
+                "The lease's time to live: how soon the lock is released if this process dies or hangs.",
+                "10s"
+            )
+            {
+                HelpName = "TIME",
+            },
+            new("--wait", "Give up after this time, with exit code 1. Default: never.")
+            {
+                HelpName = "TIME",
+                AllowsZero = true,
+            }
+        );
 
     private static async Task<ILockHandle?> AcquireAsync(
-        Session session, string name, ByteSequence? value, DurationOption ttl, DurationOption wait, CancellationToken cancellationToken)
+        Session session,
+        string name,
+        ByteSequence? value,
+        DurationOption ttl,
+        DurationOption wait,
+        CancellationToken cancellationToken
+    )
     {
         TimeSpan lifetime = ttl.GetRequiredValue(session);
         TimeSpan? limit = wait.GetValue(session);
@@ -135,11 +187,22 @@ internal static class LockCommand
         }
 
         LockOptions options = new() { Ttl = lifetime, Value = value };
-        Task<ILockHandle?> acquiring = session.Client.Locks.TryAcquireAsync(name, limit ?? Timeout.InfiniteTimeSpan, options, cancellationToken);
-        if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
+        Task<ILockHandle?> acquiring = session.Client.Locks.TryAcquireAsync(
+            name,
+            limit ?? Timeout.InfiniteTimeSpan,
+            options,
+            cancellationToken
+        );
+        if (
+            await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring
+            && !cancellationToken.IsCancellationRequested
+        )
         {
-            session.Note(await HasLeaderAsync(session, cancellationToken)
-                ? $"waiting for '{name}'; kvctl locks shows who holds it" : "the cluster has no leader; waiting for one (see kvctl status)");
+            session.Note(
+                await HasLeaderAsync(session, cancellationToken)
+                    ? $"waiting for '{name}'; kvctl locks shows who holds it"
+                    : "the cluster has no leader; waiting for one (see kvctl status)"
+            );
         }
 
         ILockHandle? held = await acquiring;
@@ -156,7 +219,8 @@ internal static class LockCommand
     {
         try
         {
-            return (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).Leader is { Length: > 0 };
+            return (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).Leader
+                is { Length: > 0 };
         }
         catch (RaftStoreException)
         {
@@ -164,7 +228,12 @@ internal static class LockCommand
         }
     }
 
-    private static async Task<int> HoldAsync(Session session, ILockHandle held, string text, CancellationToken cancellationToken)
+    private static async Task<int> HoldAsync(
+        Session session,
+        ILockHandle held,
+        string text,
+        CancellationToken cancellationToken
+    )
     {
         session.Print(new(held.Fence.Lock, held.Fence.Token), LockJson.Default.LockOutput, text);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, held.Lost);
@@ -172,11 +241,20 @@ internal static class LockCommand
         return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);
     }
 
-    private static async Task<int> RunAsync(Session session, ILockHandle held, string file, string[] arguments, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(
+        Session session,
+        ILockHandle held,
+        string file,
+        string[] arguments,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
-            ProcessStartInfo start = new(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } };
+            ProcessStartInfo start = new(file, arguments)
+            {
+                Environment = { [Session.FenceVariable] = held.Fence.ToString() },
+            };
             int? code = await ChildProcess.RunAsync(start, interrupted: cancellationToken, held.Lost);
             return code is null || await WasRemovedAsync(session, held) ? Lost(session) : code.Value;
         }
@@ -192,7 +270,10 @@ internal static class LockCommand
         }
     }
 
-    /// <summary>A holder learns only by renewing that somebody has removed its lock. If no node responds, the lease's time still vouches for it.</summary>
+    /// <summary>
+    /// A holder learns only by renewing that somebody has removed its lock. If no node responds, the lease's time still
+    /// vouches for it.
+    /// </summary>
     private static async Task<bool> WasRemovedAsync(Session session, ILockHandle held)
     {
         try

@@ -10,8 +10,17 @@ internal static class LocksCommand
 {
     public static Command Create()
     {
-        var prefix = new OptionalArgument("PREFIX", "List the locks whose names begin with this. Default: all that you may read.");
-        var command = new Command("locks", "Lists the holders and waiters of locks. Elections and the locks of etcd's clients are included.") { prefix };
+        var prefix = new OptionalArgument(
+            "PREFIX",
+            "List the locks whose names begin with this. Default: all that you may read."
+        );
+        var command = new Command(
+            "locks",
+            "Lists the holders and waiters of locks. Elections and the locks of etcd's clients are included."
+        )
+        {
+            prefix,
+        };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             byte[] start = session.PrefixBytes(prefix.GetValue(session) ?? "");
@@ -22,7 +31,13 @@ internal static class LocksCommand
             }
             else if (list.Locks.Count > 0)
             {
-                TablePrinter.Print(session.Io, ["lock", "state", "owner", "lease", "account", "since"], list.Locks.SelectMany(RowsOf), "since", "account");
+                TablePrinter.Print(
+                    session.Io,
+                    ["lock", "state", "owner", "lease", "account", "since"],
+                    list.Locks.SelectMany(RowsOf),
+                    "since",
+                    "account"
+                );
             }
             else
             {
@@ -41,9 +56,17 @@ internal static class LocksCommand
 
     /// <summary>Says who holds a lock, as far as the caller may know.</summary>
     /// <exception cref="RaftStoreException">The cluster is unavailable.</exception>
-    public static async Task<string> DescribeHolderAsync(Session session, string name, CancellationToken cancellationToken)
+    public static async Task<string> DescribeHolderAsync(
+        Session session,
+        string name,
+        CancellationToken cancellationToken
+    )
     {
-        LockList list = await session.Client.Maintenance.LocksAsync(name, ReadConsistency.Linearizable, cancellationToken);
+        LockList list = await session.Client.Maintenance.LocksAsync(
+            name,
+            ReadConsistency.Linearizable,
+            cancellationToken
+        );
         if (list.Locks.FirstOrDefault(queue => queue.Name == name)?.Holder is not { } holder)
         {
             return $"another client holds '{name}'";

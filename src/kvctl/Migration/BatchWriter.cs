@@ -7,11 +7,19 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Writes the changes of an import or of a revert from a backup, one transaction at a time.</summary>
 internal static class BatchWriter
 {
-    /// <summary>Applies the changes. If they need several transactions, it shows the progress, and says how to undo them.</summary>
+    /// <summary>
+    /// Applies the changes. If they need several transactions, it shows the progress, and says how to undo them.
+    /// </summary>
     /// <param name="prefix">A prefix of all changed keys.</param>
-    /// <returns>False if a key has changed since the comparison; and the last revision that was written, if any.</returns>
+    /// <returns>
+    /// False if a key has changed since the comparison; and the last revision that was written, if any.
+    /// </returns>
     public static async Task<(bool IsComplete, long? Revision)> WriteAsync(
-        Session session, ImportPlan plan, ByteSequence prefix, CancellationToken cancellationToken)
+        Session session,
+        ImportPlan plan,
+        ByteSequence prefix,
+        CancellationToken cancellationToken
+    )
     {
         ProgressTimer timer = new();
         long total = plan.Puts + plan.Deletes;
@@ -24,15 +32,21 @@ internal static class BatchWriter
                 revision = await CommitAsync(session, batch, plan.MustBeUnchanged, cancellationToken);
                 if (revision is null)
                 {
-                    session.Note($"stopped after {Progress()}, because one of the keys has just changed. Run the same command again");
+                    session.Note(
+                        $"stopped after {Progress()}, because one of the keys has just changed. Run the same command again"
+                    );
                     return (false, null);
                 }
 
                 if (done == 0 && !plan.IsAtomic)
                 {
-                    string scope = prefix.IsEmpty ? "every other later change in the whole store" : "the prefix's later changes";
+                    string scope = prefix.IsEmpty
+                        ? "every other later change in the whole store"
+                        : "the prefix's later changes";
                     string revert = $"kvctl revert {TextFormat.ShellWord(prefix.ToString())} --to {revision - 1}";
-                    session.Note($"to undo it and {scope}: {revert} (with --from-backup, if the history has no room for the old values)");
+                    session.Note(
+                        $"to undo it and {scope}: {revert} (with --from-backup, if the history has no room for the old values)"
+                    );
                 }
 
                 done += batch.Count;
@@ -42,10 +56,15 @@ internal static class BatchWriter
                 }
             }
         }
-        catch (Exception e) when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
+        catch (Exception e)
+            when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
         {
-            string advice = e is RaftStoreException { IsTransient: false } or UsageException ? "correct it, and then run" : "run";
-            session.Note($"stopped after {Progress()}, for the following reason; {advice} the same command again for the rest");
+            string advice = e is RaftStoreException { IsTransient: false } or UsageException
+                ? "correct it, and then run"
+                : "run";
+            session.Note(
+                $"stopped after {Progress()}, for the following reason; {advice} the same command again for the rest"
+            );
             throw;
         }
 
@@ -56,7 +75,12 @@ internal static class BatchWriter
 
     /// <summary>Applies changes that fit into one transaction. A key that has a lease is never deleted.</summary>
     /// <returns>The revision; null if a condition failed.</returns>
-    private static async Task<long?> CommitAsync(Session session, List<ImportChange> batch, bool mustBeUnchanged, CancellationToken cancellationToken)
+    private static async Task<long?> CommitAsync(
+        Session session,
+        List<ImportChange> batch,
+        bool mustBeUnchanged,
+        CancellationToken cancellationToken
+    )
     {
         if (!mustBeUnchanged && batch is [{ Value: { } only } put])
         {

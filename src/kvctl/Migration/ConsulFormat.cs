@@ -2,7 +2,10 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Reads the output of <c>consul kv export</c>: an array of objects with <c>key</c>, <c>flags</c> and a base64 <c>value</c>.</summary>
+/// <summary>
+/// Reads the output of <c>consul kv export</c>: an array of objects with <c>key</c>, <c>flags</c> and a base64
+/// <c>value</c>.
+/// </summary>
 internal static class ConsulFormat
 {
     /// <summary>Reads the keys. A folder is a key that ends with a slash, and is imported like any other.</summary>
@@ -12,14 +15,22 @@ internal static class ConsulFormat
     {
         if (file.Root.ValueKind != JsonValueKind.Array)
         {
-            throw file.ErrorAt(file.Root, "is not an array, as consul kv export writes it; for a nested document, use --format json");
+            throw file.ErrorAt(
+                file.Root,
+                "is not an array, as consul kv export writes it; for a nested document, use --format json"
+            );
         }
 
-        List<(ImportChange Put, ulong Flags)> entries = [.. file.Root.EnumerateArray().Select(item => Parse(file, item))];
+        List<(ImportChange Put, ulong Flags)> entries =
+        [
+            .. file.Root.EnumerateArray().Select(item => Parse(file, item)),
+        ];
         if (entries.FindAll(entry => entry.Flags != 0) is [var first, ..] flagged)
         {
-            warn($"warning: the flags of {TextFormat.Count(flagged.Count, "key")} are lost, because RaftStore has no flags. "
-                + $"The first is '{TerminalEscaper.Line(first.Put.Key.Span)}', with flags {first.Flags}");
+            warn(
+                $"warning: the flags of {TextFormat.Count(flagged.Count, "key")} are lost, because RaftStore has no flags. "
+                    + $"The first is '{TerminalEscaper.Line(first.Put.Key.Span)}', with flags {first.Flags}"
+            );
         }
 
         return entries.ConvertAll(entry => entry.Put);
@@ -30,7 +41,10 @@ internal static class ConsulFormat
         try
         {
             JsonElement value = item.GetProperty("value");
-            ImportChange put = new(item.GetProperty("key").GetString() ?? "", value.ValueKind == JsonValueKind.Null ? [] : value.GetBytesFromBase64());
+            ImportChange put = new(
+                item.GetProperty("key").GetString() ?? "",
+                value.ValueKind == JsonValueKind.Null ? [] : value.GetBytesFromBase64()
+            );
             ulong flags = item.TryGetProperty("flags", out JsonElement number) ? number.GetUInt64() : 0;
             return put.Fault is { } fault ? throw file.ErrorAt(item, fault) : (put, flags);
         }

@@ -7,26 +7,39 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>kvctl export [PREFIX]</c>: keys and values as lines of JSON or as one nested document, for <c>import</c>.</summary>
+/// <summary>
+/// <c>kvctl export [PREFIX]</c>: keys and values as lines of JSON or as one nested document, for <c>import</c>.
+/// </summary>
 internal static class ExportCommand
 {
     public static Command Create()
     {
-        var prefix = new OptionalArgument("PREFIX", "Export the keys that begin with this. Default: all, also for -.") { DefaultValueFactory = _ => "" };
+        var prefix = new OptionalArgument("PREFIX", "Export the keys that begin with this. Default: all, also for -.")
+        {
+            DefaultValueFactory = _ => "",
+        };
         Option<string> format = FileFormat.CreateOption(
             "ndjson: a JSON object per line, for any keys. json: one nested document such as appsettings.json, without the prefix.",
-            FileFormat.Ndjson, FileFormat.Json);
+            FileFormat.Ndjson,
+            FileFormat.Json
+        );
         MomentOption at = SharedOptions.At("Export the keys");
         var command = new Command(
             "export",
             "Exports keys and values as JSON. Writes them to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
-            + "Leases, locks and old versions are left out; for a full backup, see snapshot save.")
-        { prefix, format, at };
+                + "Leases, locks and old versions are left out; for a full backup, see snapshot save."
+        )
+        {
+            prefix,
+            format,
+            at,
+        };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             bool isNested = session.Parsed.GetValue(format) == FileFormat.Json;
 
-            // Other commands take - for standard output. Whoever writes it here wants all keys, and must not get an empty backup.
+            // Other commands take - for standard output. Whoever writes it here wants all keys, and must not get an
+            // empty backup.
             string given = prefix.GetValue(session)!;
             byte[] common = session.PrefixBytes(given == StandardStreams.Dash ? "" : given);
             if (isNested)
@@ -35,7 +48,11 @@ internal static class ExportCommand
             }
 
             NestedJsonWriter? document = isNested ? new(common.Length) : null;
-            ListOptions options = new() { Consistency = session.Consistency, Revision = await at.ResolveAsync(session, cancellationToken) };
+            ListOptions options = new()
+            {
+                Consistency = session.Consistency,
+                Revision = await at.ResolveAsync(session, cancellationToken),
+            };
             long keys = 0;
             long locks = 0;
             long leased = 0;
@@ -45,12 +62,16 @@ internal static class ExportCommand
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, options, cancellationToken);
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
-                // An import would make a lock's key permanent. That would take the lock from its holder, and block etcd's clients for ever. The same
-                // goes for the key of an election's leader, which is the one that has a claim of its lease below it.
+                // An import would make a lock's key permanent. That would take the lock from its holder, and block
+                // etcd's clients for ever. The same goes for the key of an election's leader, which is the one that has
+                // a claim of its lease below it.
                 if (item.Lease != 0)
                 {
                     claims ??= await ListClaimsAsync(session, range, options.Revision, cancellationToken);
-                    if (LockClaim.IsClaim(item.Key.Span, item.Lease) || claims.Contains(LockClaim.KeyOf(item.Key.Span, item.Lease)))
+                    if (
+                        LockClaim.IsClaim(item.Key.Span, item.Lease)
+                        || claims.Contains(LockClaim.KeyOf(item.Key.Span, item.Lease))
+                    )
                     {
                         locks++;
                         continue;
@@ -81,10 +102,21 @@ internal static class ExportCommand
         return command;
     }
 
-    private static async Task<HashSet<ByteSequence>> ListClaimsAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)
+    private static async Task<HashSet<ByteSequence>> ListClaimsAsync(
+        Session session,
+        KeyRange range,
+        long? revision,
+        CancellationToken cancellationToken
+    )
     {
-        ListOptions options = new() { Consistency = session.Consistency, Revision = revision, KeysOnly = true };
-        return await session.Client.ListPagesAsync(range, options, cancellationToken)
+        ListOptions options = new()
+        {
+            Consistency = session.Consistency,
+            Revision = revision,
+            KeysOnly = true,
+        };
+        return await session
+            .Client.ListPagesAsync(range, options, cancellationToken)
             .SelectMany(page => page.Entries)
             .Where(item => LockClaim.IsClaim(item.Key.Span, item.Lease))
             .Select(item => item.Key)
@@ -101,7 +133,9 @@ internal static class ExportCommand
 
         if (leased > 0)
         {
-            session.Note($"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a registration");
+            session.Note(
+                $"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a registration"
+            );
         }
     }
 }

@@ -14,8 +14,10 @@ internal static class FileFormat
     public static Option<string> CreateOption(string description, params string[] formats) =>
         SharedOptions.Text("--format", string.Join('|', formats), formats[0], description).AcceptOnlyFromAmong(formats);
 
-    /// <summary>Adds a slash to a prefix that does not end with a separator. Otherwise <c>config/web</c> would run into the first name of each key, and would
-    /// also match <c>config/webhooks/</c>.</summary>
+    /// <summary>
+    /// Adds a slash to a prefix that does not end with a separator. Otherwise <c>config/web</c> would run into the
+    /// first name of each key, and would also match <c>config/webhooks/</c>.
+    /// </summary>
     public static byte[] AsFolder(Session session, byte[] prefix)
     {
         if (prefix is [] or [.., (byte)'/' or (byte)':'])

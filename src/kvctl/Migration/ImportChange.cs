@@ -7,7 +7,9 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="Value">The new value; null to delete the key.</param>
 internal sealed record ImportChange(ByteSequence Key, byte[]? Value)
 {
-    /// <summary>An upper bound on the JSON that surrounds one operation and its comparison in a transaction, in bytes.</summary>
+    /// <summary>
+    /// An upper bound on the JSON that surrounds one operation and its comparison in a transaction, in bytes.
+    /// </summary>
     private const int OverheadBytes = 128;
 
     /// <summary>The entry that the change replaces. Only a dry run and a revert keep it.</summary>
@@ -16,8 +18,11 @@ internal sealed record ImportChange(ByteSequence Key, byte[]? Value)
     /// <summary>The size in a transaction, in bytes. A delete has its key twice, because it has a comparison.</summary>
     public long Bytes => OverheadBytes + Key.Length + (Value?.Length ?? Key.Length);
 
-    /// <summary>Why no cluster accepts this change, as the end of a sentence; null if the sizes are within the fixed limits.</summary>
-    public string? Fault => Key.IsEmpty ? "has an empty key"
+    /// <summary>
+    /// Why no cluster accepts this change, as the end of a sentence; null if the sizes are within the fixed limits.
+    /// </summary>
+    public string? Fault =>
+        Key.IsEmpty ? "has an empty key"
         : Key.Length > HardLimits.MaxKeyBytes ? $"has a key longer than {HardLimits.MaxKeyBytes >> 10} KiB"
         : Value?.Length > HardLimits.MaxValueBytes ? $"has a value longer than {HardLimits.MaxValueBytes >> 20} MiB"
         : null;

@@ -5,7 +5,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>kvctl import FILE</c>: checks the file, compares it with the store, and then shows or applies the changes.</summary>
+/// <summary>
+/// <c>kvctl import FILE</c>: checks the file, compares it with the store, and then shows or applies the changes.
+/// </summary>
 internal static class ImportCommand
 {
     private const int LeasedKeysShown = 10;
@@ -21,17 +23,33 @@ internal static class ImportCommand
         var file = new TextArgument("FILE", "The file. - reads it from standard input.");
         Option<string> format = FileFormat.CreateOption(
             "ndjson: a JSON object per line, with \"key\", \"value\" and \"encoding\" (utf8 or base64), as kvctl export writes it. json: one nested document "
-            + "such as appsettings.json. consul: the output of consul kv export.",
-            FileFormat.Ndjson, FileFormat.Json, FileFormat.Consul);
-        TextOption prefix = SharedOptions.Text("--prefix", "P", "",
-            "Put the file's keys under this prefix; a missing / is added. Keys of ndjson and consul files that already begin with it keep their names.");
+                + "such as appsettings.json. consul: the output of consul kv export.",
+            FileFormat.Ndjson,
+            FileFormat.Json,
+            FileFormat.Consul
+        );
+        TextOption prefix = SharedOptions.Text(
+            "--prefix",
+            "P",
+            "",
+            "Put the file's keys under this prefix; a missing / is added. Keys of ndjson and consul files that already begin with it keep their names."
+        );
         var dryRun = new FlagOption("--dry-run", "Show the changes as a diff, and write nothing.");
-        var prune = new FlagOption("--prune", "Delete the keys under --prefix that the file does not have. Keys with a lease stay.");
+        var prune = new FlagOption(
+            "--prune",
+            "Delete the keys under --prefix that the file does not have. Keys with a lease stay."
+        );
         var command = new Command("import", Description) { file, format, prefix, dryRun, prune };
         command.SetAction(isWrite: true, (session, cancellationToken) =>
         {
             byte[] common = session.PrefixBytes(prefix.GetValue(session)!);
-            ImportOptions options = new(file.GetValue(session), session.Parsed.GetValue(format)!, common, dryRun.GetValue(session), prune.GetValue(session));
+            ImportOptions options = new(
+                file.GetValue(session),
+                session.Parsed.GetValue(format)!,
+                common,
+                dryRun.GetValue(session),
+                prune.GetValue(session)
+            );
             return RunAsync(session, options, cancellationToken);
         });
         return command;
@@ -41,20 +59,32 @@ internal static class ImportCommand
     {
         if (options is { Prunes: true, Prefix: [] })
         {
-            throw new UsageException("--prune needs a --prefix; without one it would delete every other key of the store");
+            throw new UsageException(
+                "--prune needs a --prefix; without one it would delete every other key of the store"
+            );
         }
 
-        await using Stream input = await SeekableInput.OpenAsync(options.Path, session.Io.Input, () => TemporaryFile.Create(), cancellationToken);
+        await using Stream input = await SeekableInput.OpenAsync(
+            options.Path,
+            session.Io.Input,
+            () => TemporaryFile.Create(),
+            cancellationToken
+        );
         var file = ImportFile.Read(session, input, options, cancellationToken);
         if (options.Prunes && file.Count == 0)
         {
             // This is what a pipe delivers if the program before it has failed.
-            throw new UsageException($"{options.What} has no keys, so --prune would delete the whole prefix. If you want that, use kvctl del --prefix");
+            throw new UsageException(
+                $"{options.What} has no keys, so --prune would delete the whole prefix. If you want that, use kvctl del --prefix"
+            );
         }
 
-        // A plain import of ndjson skips the comparison. So it needs neither memory for the whole file nor permission to read.
-        ImportPlan plan = options is { Format: FileFormat.Ndjson, IsDryRun: false, Prunes: false } || file.Count == 0
-            ? new(file.Puts, file.Count, Deletes: 0, Unchanged: null) : await CompareAsync(session, file, options, cancellationToken);
+        // A plain import of ndjson skips the comparison. So it needs neither memory for the whole file nor permission
+        // to read.
+        ImportPlan plan =
+            options is { Format: FileFormat.Ndjson, IsDryRun: false, Prunes: false } || file.Count == 0
+                ? new(file.Puts, file.Count, Deletes: 0, Unchanged: null)
+                : await CompareAsync(session, file, options, cancellationToken);
         if (options.IsDryRun || !plan.IsAtomic)
         {
             await CheckSizesAsync(session, plan, cancellationToken);
@@ -82,20 +112,37 @@ internal static class ImportCommand
             return ExitCode.ConditionFailed;
         }
 
-        session.Print(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision), MigrationJson.Default.ImportOutput,
-            $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n");
+        session.Print(
+            new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision),
+            MigrationJson.Default.ImportOutput,
+            $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n"
+        );
         return ExitCode.Ok;
     }
 
-    /// <summary>Finds the changes that make the store match the file. If the file has a key twice, its last value counts.</summary>
-    private static async Task<ImportPlan> CompareAsync(Session session, ImportFile file, ImportOptions options, CancellationToken cancellationToken)
+    /// <summary>
+    /// Finds the changes that make the store match the file. If the file has a key twice, its last value counts.
+    /// </summary>
+    private static async Task<ImportPlan> CompareAsync(
+        Session session,
+        ImportFile file,
+        ImportOptions options,
+        CancellationToken cancellationToken
+    )
     {
-        Dictionary<ByteSequence, ImportChange> changes = file.Puts.Reverse().DistinctBy(put => put.Key).ToDictionary(put => put.Key);
+        Dictionary<ByteSequence, ImportChange> changes = file
+            .Puts.Reverse()
+            .DistinctBy(put => put.Key)
+            .ToDictionary(put => put.Key);
         KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : file.FindBounds();
         long unchanged = 0;
         long leased = 0;
         long detached = 0;
-        await foreach (StoreEntry stored in session.Client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page => page.Entries))
+        await foreach (
+            StoreEntry stored in session
+                .Client.ListPagesAsync(range, options: null, cancellationToken)
+                .SelectMany(page => page.Entries)
+        )
         {
             StoreEntry? before = options.IsDryRun ? stored : null;
             if (changes.TryGetValue(stored.Key, out ImportChange? put) && stored.Value.Span.SequenceEqual(put.Value))
@@ -108,7 +155,9 @@ internal static class ImportCommand
                 changes[put.Key] = put with { Before = before };
                 if (stored.Lease != 0 && ++detached <= LeasedKeysShown)
                 {
-                    session.Note($"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent");
+                    session.Note(
+                        $"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent"
+                    );
                 }
             }
             else if (options.Prunes && stored.Lease == 0)
@@ -129,7 +178,9 @@ internal static class ImportCommand
         return ImportPlan.Of(changes.Values, unchanged);
     }
 
-    /// <summary>Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.</summary>
+    /// <summary>
+    /// Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.
+    /// </summary>
     public static async Task CheckSizesAsync(Session session, ImportPlan plan, CancellationToken cancellationToken)
     {
         ClusterSettings settings;
@@ -146,10 +197,18 @@ internal static class ImportCommand
         long Limit(string name) => long.TryParse(settings[name], out long bytes) ? bytes : long.MaxValue;
         long maxKeyBytes = Limit("keyBytesMax");
         long maxValueBytes = Limit("valueBytesMax");
-        if (plan.Changes.FirstOrDefault(change => change.Value is { } value && (change.Key.Length > maxKeyBytes || value.Length > maxValueBytes)) is { } large)
+        if (
+            plan.Changes.FirstOrDefault(change =>
+                change.Value is { } value && (change.Key.Length > maxKeyBytes || value.Length > maxValueBytes)
+            ) is
+            { } large
+        )
         {
-            string limit = large.Key.Length > maxKeyBytes ? $"keyBytesMax, {maxKeyBytes}" : $"valueBytesMax, {maxValueBytes}";
-            throw new UsageException($"'{TerminalEscaper.Line(large.Key.Span)}' exceeds the setting {limit} bytes. Leave it out, or see kvctl settings set");
+            string limit =
+                large.Key.Length > maxKeyBytes ? $"keyBytesMax, {maxKeyBytes}" : $"valueBytesMax, {maxValueBytes}";
+            throw new UsageException(
+                $"'{TerminalEscaper.Line(large.Key.Span)}' exceeds the setting {limit} bytes. Leave it out, or see kvctl settings set"
+            );
         }
     }
 
@@ -161,7 +220,9 @@ internal static class ImportCommand
             ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, Revision: null)
             {
                 Changes = changes.Select(change => new ImportChangeOutput(
-                    change.Before is { } before ? PairOutput.Of(before) : null, change.Value is { } value ? PairOutput.Of(new(change.Key, value)) : null)),
+                    change.Before is { } before ? PairOutput.Of(before) : null,
+                    change.Value is { } value ? PairOutput.Of(new(change.Key, value)) : null
+                )),
             };
             session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
             return;
@@ -172,16 +233,27 @@ internal static class ImportCommand
             DiffPrinter.Print(session.Io, change.Key.Span, change.Before?.Value.ToArray(), change.Value);
         }
 
-        session.Note($"dry run: would import {Summarize(plan, "delete")}{(plan.IsAtomic ? "" : $". It would not be atomic: {ImportPlan.Limits}")}");
+        session.Note(
+            $"dry run: would import {Summarize(plan, "delete")}{(plan.IsAtomic ? "" : $". It would not be atomic: {ImportPlan.Limits}")}"
+        );
     }
 
     private static string Summarize(ImportPlan plan, string verb) =>
-        TextFormat.Count(plan.Puts, "key") + (plan.Deletes > 0 ? $", {verb} {plan.Deletes}" : "") + (plan.Unchanged > 0 ? $", {plan.Unchanged} unchanged" : "");
+        TextFormat.Count(plan.Puts, "key")
+        + (plan.Deletes > 0 ? $", {verb} {plan.Deletes}" : "")
+        + (plan.Unchanged > 0 ? $", {plan.Unchanged} unchanged" : "");
 
-    /// <summary>Raises the store's revision if the import is a migration, because clients may still hold revision numbers from the old store. That compacts
-    /// all history. So the import is no migration if the store has keys, or if it had keys where the file's go: somebody may need to revert their deletion.
-    /// A trial write elsewhere does not count.</summary>
-    private static async Task BumpIfMigratingAsync(Session session, ImportFile file, bool isDryRun, CancellationToken cancellationToken)
+    /// <summary>
+    /// Raises the store's revision if the import is a migration, because clients may still hold revision numbers from
+    /// the old store. That compacts all history. So the import is no migration if the store has keys, or if it had keys
+    /// where the file's go: somebody may need to revert their deletion. A trial write elsewhere does not count.
+    /// </summary>
+    private static async Task BumpIfMigratingAsync(
+        Session session,
+        ImportFile file,
+        bool isDryRun,
+        CancellationToken cancellationToken
+    )
     {
         RaftStoreClient client = session.Client;
         string reason;
@@ -192,16 +264,26 @@ internal static class ImportCommand
             {
                 reason = "the store has keys already";
             }
-            else if (await client.History
-                .LogAsync(file.Prefix is [] ? file.FindBounds() : KeyRange.Prefix(file.Prefix), new LogOptions { PageSize = 1 }, cancellationToken)
-                .AnyAsync(cancellationToken))
+            else if (
+                await client
+                    .History.LogAsync(
+                        file.Prefix is [] ? file.FindBounds() : KeyRange.Prefix(file.Prefix),
+                        new LogOptions { PageSize = 1 },
+                        cancellationToken
+                    )
+                    .AnyAsync(cancellationToken)
+            )
             {
-                reason = "that would compact the history of deleted keys, which kvctl log shows and kvctl revert can restore";
+                reason =
+                    "that would compact the history of deleted keys, which kvctl log shows and kvctl revert can restore";
             }
             else
             {
-                session.Note(isDryRun ? "the store has no keys, so the import would first raise its revision, and compact all earlier ones"
-                    : $"revisions continue from {await client.Maintenance.BumpRevisionAsync(0, cancellationToken)}, and all earlier ones are compacted");
+                session.Note(
+                    isDryRun
+                        ? "the store has no keys, so the import would first raise its revision, and compact all earlier ones"
+                        : $"revisions continue from {await client.Maintenance.BumpRevisionAsync(0, cancellationToken)}, and all earlier ones are compacted"
+                );
                 return;
             }
         }
@@ -212,7 +294,9 @@ internal static class ImportCommand
 
         if (!isDryRun)
         {
-            session.Note($"the revision is not raised ({reason}). Restart any clients that move here from another store");
+            session.Note(
+                $"the revision is not raised ({reason}). Restart any clients that move here from another store"
+            );
         }
     }
 }

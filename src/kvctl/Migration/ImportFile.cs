@@ -5,12 +5,18 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>A file that has been checked from beginning to end.</summary>
-/// <param name="Puts">The file's keys under their full names, in the file's order. An ndjson file is read again by each enumeration.</param>
+/// <param name="Puts">
+/// The file's keys under their full names, in the file's order. An ndjson file is read again by each enumeration.
+/// </param>
 /// <param name="Count">The number of <paramref name="Puts"/>.</param>
-/// <param name="Prefix">A prefix of all keys: the one that the user gave, or else the folder that the keys have in common.</param>
+/// <param name="Prefix">
+/// A prefix of all keys: the one that the user gave, or else the folder that the keys have in common.
+/// </param>
 internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, byte[] Prefix)
 {
-    /// <summary>The range from the lowest key to the highest. This reads the file again, which must have a key.</summary>
+    /// <summary>
+    /// The range from the lowest key to the highest. This reads the file again, which must have a key.
+    /// </summary>
     public KeyRange FindBounds()
     {
         (ByteSequence low, ByteSequence high) = (default, default);
@@ -24,7 +30,12 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
 
     /// <param name="input">A seekable stream, which must stay open while <see cref="Puts"/> is used.</param>
     /// <exception cref="UsageException">The file is malformed, or does not go with the prefix.</exception>
-    public static ImportFile Read(Session session, Stream input, ImportOptions options, CancellationToken cancellationToken)
+    public static ImportFile Read(
+        Session session,
+        Stream input,
+        ImportOptions options,
+        CancellationToken cancellationToken
+    )
     {
         IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
         byte[] folder = FileFormat.AsFolder(session, options.Prefix);
@@ -47,20 +58,31 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
             return new(puts, count, common[..(common.Span.LastIndexOf((byte)'/') + 1)].ToArray());
         }
 
-        // An export in these formats has full keys. Importing it to the same prefix must not add the prefix a second time.
+        // An export in these formats has full keys. Importing it to the same prefix must not add the prefix a second
+        // time.
         if (options.Format != FileFormat.Json && inside > 0)
         {
-            return inside == count ? new(puts, count, folder) : throw new UsageException(
-                $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(outside.Span)}' does not. "
-                + "Leave out --prefix, or export only the keys that you want");
+            return inside == count
+                ? new(puts, count, folder)
+                : throw new UsageException(
+                    $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(outside.Span)}' does not. "
+                        + "Leave out --prefix, or export only the keys that you want"
+                );
         }
 
         return folder.Length + longestKeyBytes > Kv.HardLimits.MaxKeyBytes
-            ? throw new UsageException($"with --prefix, a key of {options.What} is longer than {Kv.HardLimits.MaxKeyBytes >> 10} KiB")
+            ? throw new UsageException(
+                $"with --prefix, a key of {options.What} is longer than {Kv.HardLimits.MaxKeyBytes >> 10} KiB"
+            )
             : new(puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] }), count, folder);
     }
 
-    private static IEnumerable<ImportChange> Parse(Session session, Stream input, ImportOptions options, CancellationToken cancellationToken)
+    private static IEnumerable<ImportChange> Parse(
+        Session session,
+        Stream input,
+        ImportOptions options,
+        CancellationToken cancellationToken
+    )
     {
         if (options.Format == FileFormat.Ndjson)
         {
@@ -68,7 +90,9 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
         }
 
         using JsonFile file = new(input, options.What);
-        return options.Format == FileFormat.Consul ? ConsulFormat.Read(file, session.Note) : new NestedJsonReader(file).Read(session.Note);
+        return options.Format == FileFormat.Consul
+            ? ConsulFormat.Read(file, session.Note)
+            : new NestedJsonReader(file).Read(session.Note);
     }
 }
 

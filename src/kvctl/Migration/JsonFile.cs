@@ -2,8 +2,10 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>A JSON document in memory that knows the line and column of each value. Like .NET's configuration, it accepts comments, trailing commas and a byte
-/// order mark.</summary>
+/// <summary>
+/// A JSON document in memory that knows the line and column of each value. Like .NET's configuration, it accepts
+/// comments, trailing commas and a byte order mark.
+/// </summary>
 internal sealed class JsonFile : IDisposable
 {
     /// <summary>The deepest nesting that .NET's configuration reads.</summary>
@@ -21,8 +23,12 @@ internal sealed class JsonFile : IDisposable
     /// <exception cref="UsageException">The file is not JSON, or is too large.</exception>
     public JsonFile(Stream input, string what)
     {
-        byte[] bytes = input.Length <= MaxBytes ? new byte[input.Length]
-            : throw new UsageException($"{what} is larger than {MaxBytes >> 20} MiB; split it, or convert it to ndjson");
+        byte[] bytes =
+            input.Length <= MaxBytes
+                ? new byte[input.Length]
+                : throw new UsageException(
+                    $"{what} is larger than {MaxBytes >> 20} MiB; split it, or convert it to ndjson"
+                );
         input.ReadExactly(bytes);
 
         // Windows PowerShell writes UTF-16 when it redirects output.
@@ -36,14 +42,26 @@ internal sealed class JsonFile : IDisposable
 
         try
         {
-            _document = JsonDocument.Parse(_text, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true, MaxDepth = MaxDepth });
+            _document = JsonDocument.Parse(
+                _text,
+                new()
+                {
+                    CommentHandling = JsonCommentHandling.Skip,
+                    AllowTrailingCommas = true,
+                    MaxDepth = MaxDepth,
+                }
+            );
         }
         catch (JsonException e)
         {
-            // The message ends with a position that counts from 0. After a misspelled literal it quotes the rest of the file, which may hold secrets.
+            // The message ends with a position that counts from 0. After a misspelled literal it quotes the rest of the
+            // file, which may hold secrets.
             string reason = e.Message.Contains("invalid JSON literal")
-                ? "expected true, false, null or a quoted string" : e.Message.Split(" LineNumber:")[0].TrimEnd('.');
-            throw new UsageException($"line {e.LineNumber + 1}, column {e.BytePositionInLine + 1} of {what} is not valid JSON: {reason}");
+                ? "expected true, false, null or a quoted string"
+                : e.Message.Split(" LineNumber:")[0].TrimEnd('.');
+            throw new UsageException(
+                $"line {e.LineNumber + 1}, column {e.BytePositionInLine + 1} of {what} is not valid JSON: {reason}"
+            );
         }
     }
 
@@ -58,6 +76,8 @@ internal sealed class JsonFile : IDisposable
         // The document does not copy the text, so the raw value is a slice of it.
         _ = _text.Span.Overlaps(JsonMarshal.GetRawUtf8Value(value), out int offset);
         ReadOnlySpan<byte> before = _text.Span[..offset];
-        return new UsageException($"line {before.Count((byte)'\n') + 1}, column {offset - before.LastIndexOf((byte)'\n')} of {_what} {fault}");
+        return new UsageException(
+            $"line {before.Count((byte)'\n') + 1}, column {offset - before.LastIndexOf((byte)'\n')} of {_what} {fault}"
+        );
     }
 }

@@ -14,6 +14,9 @@ internal sealed record ImportOutput(long Imported, long Deleted, long? Unchanged
 /// <summary>A side is null if the key does not exist there, as in <c>kvctl diff</c>.</summary>
 internal sealed record ImportChangeOutput(PairOutput? Before, PairOutput? After);
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(ImportOutput))]
 internal sealed partial class MigrationJson : JsonSerializerContext;

@@ -6,17 +6,25 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Reads the default format of <c>kvctl export</c>: one JSON object per line.</summary>
 internal static class NdjsonFormat
 {
-    /// <summary>Replaces bytes that are not UTF-8. JSON allows this character nowhere, so the error names the right line. An exception from the decoder would
-    /// come while it fills its buffer, several lines too early.</summary>
+    /// <summary>
+    /// Replaces bytes that are not UTF-8. JSON allows this character nowhere, so the error names the right line. An
+    /// exception from the decoder would come while it fills its buffer, several lines too early.
+    /// </summary>
     private const char Substitute = '\u001a';
 
-    /// <summary>Reads the keys lazily, one line at a time. Each enumeration starts at the beginning of the stream.</summary>
+    /// <summary>
+    /// Reads the keys lazily, one line at a time. Each enumeration starts at the beginning of the stream.
+    /// </summary>
     /// <param name="what">The file's name in error messages.</param>
     /// <exception cref="UsageException">A line is malformed.</exception>
     public static IEnumerable<ImportChange> Read(Stream input, string what, CancellationToken cancellationToken)
     {
         input.Position = 0;
-        var utf8 = Encoding.GetEncoding("utf-8", EncoderFallback.ExceptionFallback, new DecoderReplacementFallback($"{Substitute}"));
+        var utf8 = Encoding.GetEncoding(
+            "utf-8",
+            EncoderFallback.ExceptionFallback,
+            new DecoderReplacementFallback($"{Substitute}")
+        );
         using StreamReader lines = new(input, utf8, leaveOpen: true);
         for (long number = 1; lines.ReadLine() is { } line; number++)
         {
@@ -43,12 +51,21 @@ internal static class NdjsonFormat
             JsonElement value = item.GetProperty("value");
             return (item.TryGetProperty("encoding", out JsonElement encoding) ? encoding.GetString() : null) switch
             {
-                "utf8" => (new ImportChange(Encoding.UTF8.GetBytes(key.GetString()!), Encoding.UTF8.GetBytes(value.GetString()!)), null),
+                "utf8" => (
+                    new ImportChange(
+                        Encoding.UTF8.GetBytes(key.GetString()!),
+                        Encoding.UTF8.GetBytes(value.GetString()!)
+                    ),
+                    null
+                ),
                 "base64" => (new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()), null),
 
-                // The HTTP API's items have no encoding, and are base64. But a handwritten key such as "name" is valid base64 too, and decodes to garbage.
-                null when item.TryGetProperty("modRevision", out _) || Utf8.IsValid(key.GetBytesFromBase64()) =>
-                    (new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()), null),
+                // The HTTP API's items have no encoding, and are base64. But a handwritten key such as "name" is valid
+                // base64 too, and decodes to garbage.
+                null when item.TryGetProperty("modRevision", out _) || Utf8.IsValid(key.GetBytesFromBase64()) => (
+                    new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()),
+                    null
+                ),
                 null => (null, "needs an \"encoding\": \"utf8\" for plain text, or \"base64\""),
                 _ => (null, "has an unknown \"encoding\"; use \"utf8\" or \"base64\""),
             };
@@ -57,9 +74,13 @@ internal static class NdjsonFormat
         {
             return (null, "has a key or a value that is not base64; for plain text, add \"encoding\":\"utf8\"");
         }
-        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException or ArgumentNullException)
+        catch (Exception e)
+            when (e is JsonException or KeyNotFoundException or InvalidOperationException or ArgumentNullException)
         {
-            return (null, "is not a JSON object with \"key\" and \"value\"; for another kind of file, use --format json or --format consul");
+            return (
+                null,
+                "is not a JSON object with \"key\" and \"value\"; for another kind of file, use --format json or --format consul"
+            );
         }
     }
 }

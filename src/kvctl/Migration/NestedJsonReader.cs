@@ -2,8 +2,10 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Turns a document such as <c>appsettings.json</c> into keys: <c>{"Limits":{"Max":5}}</c> becomes <c>Limits/Max</c>. RaftStore.Configuration reads
-/// from these keys the values that .NET's JSON provider reads from the file.</summary>
+/// <summary>
+/// Turns a document such as <c>appsettings.json</c> into keys: <c>{"Limits":{"Max":5}}</c> becomes <c>Limits/Max</c>.
+/// RaftStore.Configuration reads from these keys the values that .NET's JSON provider reads from the file.
+/// </summary>
 internal sealed class NestedJsonReader(JsonFile file)
 {
     private readonly HashSet<string> _paths = new(StringComparer.OrdinalIgnoreCase);
@@ -17,14 +19,19 @@ internal sealed class NestedJsonReader(JsonFile file)
     {
         if (file.Root.ValueKind != JsonValueKind.Object)
         {
-            throw file.ErrorAt(file.Root, "is not a JSON object; for the output of consul kv export, use --format consul");
+            throw file.ErrorAt(
+                file.Root,
+                "is not a JSON object; for the output of consul kv export, use --format consul"
+            );
         }
 
         AddMembers("", file.Root);
         if (_nulls is [var first, ..])
         {
-            warn($"warning: skipping {TextFormat.Count(_nulls.Count, "setting")} with null or {{}}, because a key must have a value. "
-                + $"The first is '{TerminalEscaper.Line(first)}'");
+            warn(
+                $"warning: skipping {TextFormat.Count(_nulls.Count, "setting")} with null or {{}}, because a key must have a value. "
+                    + $"The first is '{TerminalEscaper.Line(first)}'"
+            );
         }
 
         return _puts;
@@ -36,9 +43,17 @@ internal sealed class NestedJsonReader(JsonFile file)
         {
             try
             {
-                // A slash in a key always means nesting, so the application would see a different name than the file has.
-                Add(parent + member.Name, member.Name.Length > 0 && !member.Name.Contains('/') ? member.Value : throw file.ErrorAt(
-                    member.Value, $"has the name '{TerminalEscaper.Line(member.Name)}', but a name cannot be empty or contain '/'; rename it, or nest it"));
+                // A slash in a key always means nesting, so the application would see a different name than the file
+                // has.
+                Add(
+                    parent + member.Name,
+                    member.Name.Length > 0 && !member.Name.Contains('/')
+                        ? member.Value
+                        : throw file.ErrorAt(
+                            member.Value,
+                            $"has the name '{TerminalEscaper.Line(member.Name)}', but a name cannot be empty or contain '/'; rename it, or nest it"
+                        )
+                );
             }
             catch (InvalidOperationException)
             {
@@ -62,7 +77,10 @@ internal sealed class NestedJsonReader(JsonFile file)
         }
         else if (!_paths.Add(key.Replace('/', ':')))
         {
-            throw file.ErrorAt(value, $"sets '{TerminalEscaper.Line(key)}' a second time; names ignore case, and ':' means nesting");
+            throw file.ErrorAt(
+                value,
+                $"sets '{TerminalEscaper.Line(key)}' a second time; names ignore case, and ':' means nesting"
+            );
         }
         else if (value.ValueKind is JsonValueKind.Null or JsonValueKind.Object)
         {
@@ -71,7 +89,10 @@ internal sealed class NestedJsonReader(JsonFile file)
         else
         {
             // As in .NET 10, an empty array is an empty string, a number keeps its digits, and true is "True".
-            ImportChange put = new(key, value.ValueKind == JsonValueKind.Array ? [] : Encoding.UTF8.GetBytes(value.ToString()));
+            ImportChange put = new(
+                key,
+                value.ValueKind == JsonValueKind.Array ? [] : Encoding.UTF8.GetBytes(value.ToString())
+            );
             _puts.Add(put.Fault is { } fault ? throw file.ErrorAt(value, fault) : put);
         }
     }

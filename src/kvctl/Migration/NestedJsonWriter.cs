@@ -5,12 +5,19 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Collects the keys of a prefix in memory, and writes a document from which <see cref="NestedJsonReader"/> reads exactly these keys and
-/// values.</summary>
+/// <summary>
+/// Collects the keys of a prefix in memory, and writes a document from which <see cref="NestedJsonReader"/> reads
+/// exactly these keys and values.
+/// </summary>
 /// <param name="prefixBytes">The length of the prefix, which the document leaves out.</param>
 internal sealed class NestedJsonWriter(int prefixBytes)
 {
-    private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, Indented = true, NewLine = "\n" };
+    private static readonly JsonWriterOptions Options = new()
+    {
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+        Indented = true,
+        NewLine = "\n",
+    };
 
     private readonly Dictionary<string, ByteSequence> _keysByPath = new(StringComparer.OrdinalIgnoreCase);
     private readonly Section _root = new(default);
@@ -21,10 +28,12 @@ internal sealed class NestedJsonWriter(int prefixBytes)
     {
         string rest = Encoding.UTF8.GetString(entry.Key.Span[prefixBytes..]);
         (string path, string[] names) = (rest.Replace('/', ':'), rest.Split('/'));
-        string? fault = !Utf8.IsValid(entry.Key.Span) || !Utf8.IsValid(entry.Value.Span) ? "or its value is not UTF-8 text"
+        string? fault =
+            !Utf8.IsValid(entry.Key.Span) || !Utf8.IsValid(entry.Value.Span) ? "or its value is not UTF-8 text"
             : Array.Exists(names, name => name.Length == 0) ? "has an empty name before or after a '/'"
             : names.Length > JsonFile.MaxDepth ? $"is nested more than {JsonFile.MaxDepth} deep"
-            : !_keysByPath.TryAdd(path, entry.Key) ? $"names the same setting as '{TerminalEscaper.Line(_keysByPath[path].Span)}'"
+            : !_keysByPath.TryAdd(path, entry.Key)
+                ? $"names the same setting as '{TerminalEscaper.Line(_keysByPath[path].Span)}'"
             : null;
         if (fault is not null)
         {
@@ -36,10 +45,15 @@ internal sealed class NestedJsonWriter(int prefixBytes)
         {
             if (section.Value is not null)
             {
-                throw Refusal(section.FirstKey, $"has a value, and is also the parent of '{TerminalEscaper.Line(entry.Key.Span)}'");
+                throw Refusal(
+                    section.FirstKey,
+                    $"has a value, and is also the parent of '{TerminalEscaper.Line(entry.Key.Span)}'"
+                );
             }
 
-            section = CollectionsMarshal.GetValueRefOrAddDefault(section.Children ??= [], name, out _) ??= new Section(entry.Key);
+            section = CollectionsMarshal.GetValueRefOrAddDefault(section.Children ??= [], name, out _) ??= new Section(
+                entry.Key
+            );
         }
 
         section.Value = entry.Value.ToString();
@@ -57,12 +71,16 @@ internal sealed class NestedJsonWriter(int prefixBytes)
     }
 
     private static UsageException Refusal(ByteSequence key, string fault) =>
-        new($"the key '{TerminalEscaper.Line(key.Span)}' {fault}, so these keys cannot be one JSON document. Use --format ndjson");
+        new(
+            $"the key '{TerminalEscaper.Line(key.Span)}' {fault}, so these keys cannot be one JSON document. Use --format ndjson"
+        );
 
     private static void WriteObject(Utf8JsonWriter json, Section section)
     {
         json.WriteStartObject();
-        foreach ((string name, Section child) in (section.Children ?? []).OrderBy(child => child.Key, StringComparer.Ordinal))
+        foreach (
+            (string name, Section child) in (section.Children ?? []).OrderBy(child => child.Key, StringComparer.Ordinal)
+        )
         {
             json.WritePropertyName(name);
             Write(json, child);
@@ -95,15 +113,17 @@ internal sealed class NestedJsonWriter(int prefixBytes)
         json.WriteEndArray();
     }
 
-    /// <summary>The store has no types. A value becomes a number only if a double gives back the same text, so that no JSON tool changes its digits.</summary>
+    /// <summary>
+    /// The store has no types. A value becomes a number only if a double gives back the same text, so that no JSON tool
+    /// changes its digits.
+    /// </summary>
     private static void WriteValue(Utf8JsonWriter json, string value)
     {
         if (value is "True" or "False")
         {
             json.WriteBooleanValue(value == "True");
         }
-        else if (double.TryParse(value, out double number) && double.IsFinite(number)
-            && number.ToString() == value)
+        else if (double.TryParse(value, out double number) && double.IsFinite(number) && number.ToString() == value)
         {
             json.WriteNumberValue(number);
         }

@@ -9,9 +9,16 @@ namespace RaftStore.Kvctl.Sessions;
 /// <param name="Endpoints">Client addresses, separated by commas, as for <c>--endpoints</c>.</param>
 /// <param name="ClusterId">The expected cluster id; null accepts any.</param>
 /// <param name="CaFile">The file in <c>--cacert</c>; null for the system's trust store.</param>
-internal sealed record SavedContext(string Endpoints, string? ClusterId, [property: JsonPropertyName("cacert")] string? CaFile);
+internal sealed record SavedContext(
+    string Endpoints,
+    string? ClusterId,
+    [property: JsonPropertyName("cacert")] string? CaFile
+);
 
-/// <summary>The saved contexts of a user: one JSON file that only the user can read. Fields written by newer kvctl versions are preserved.</summary>
+/// <summary>
+/// The saved contexts of a user: one JSON file that only the user can read. Fields written by newer kvctl versions are
+/// preserved.
+/// </summary>
 internal sealed class ContextFile
 {
     private static readonly JsonWriterOptions Layout = new() { Indented = true };
@@ -40,13 +47,19 @@ internal sealed class ContextFile
     /// <summary>The tokens saved by <c>kvctl login</c>, keyed by node address.</summary>
     private JsonObject Tokens => Part("tokens");
 
-    /// <summary>Reads <c>$XDG_CONFIG_HOME/kvctl/contexts.json</c>, or <c>~/.config/kvctl/contexts.json</c>; a missing file has no contexts.</summary>
+    /// <summary>
+    /// Reads <c>$XDG_CONFIG_HOME/kvctl/contexts.json</c>, or <c>~/.config/kvctl/contexts.json</c>; a missing file has
+    /// no contexts.
+    /// </summary>
     /// <exception cref="UsageException">The file cannot be read.</exception>
     public static ContextFile Read(CommandIo io)
     {
-        string? path = io.Environment("XDG_CONFIG_HOME") is { } given && Path.IsPathFullyQualified(given) ? Path.Combine(given, "kvctl", "contexts.json")
+        string? path =
+            io.Environment("XDG_CONFIG_HOME") is { } given && Path.IsPathFullyQualified(given)
+                ? Path.Combine(given, "kvctl", "contexts.json")
             : (io.Environment("HOME") ?? io.Environment("USERPROFILE")) is { } home && Path.IsPathFullyQualified(home)
-                ? Path.Combine(home, ".config", "kvctl", "contexts.json") : null;
+                ? Path.Combine(home, ".config", "kvctl", "contexts.json")
+            : null;
         if (path is null)
         {
             return new ContextFile(path, []);
@@ -54,7 +67,11 @@ internal sealed class ContextFile
 
         try
         {
-            return new ContextFile(path, JsonNode.Parse(File.ReadAllBytes(path)) as JsonObject ?? throw new JsonException("it is not a JSON object"));
+            return new ContextFile(
+                path,
+                JsonNode.Parse(File.ReadAllBytes(path)) as JsonObject
+                    ?? throw new JsonException("it is not a JSON object")
+            );
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -68,11 +85,14 @@ internal sealed class ContextFile
 
     /// <summary>Returns the context with the given name.</summary>
     /// <exception cref="UsageException">The context does not exist.</exception>
-    public SavedContext Get(string name) => Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints
-        ? new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"))
-        : throw new UsageException(Names.Count == 0
-            ? $"there is no context '{name}'; save one with kvctl context add NAME --endpoints URL,…"
-            : $"there is no context '{name}'; there are {string.Join(", ", Names)}");
+    public SavedContext Get(string name) =>
+        Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints
+            ? new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"))
+            : throw new UsageException(
+                Names.Count == 0
+                    ? $"there is no context '{name}'; save one with kvctl context add NAME --endpoints URL,…"
+                    : $"there is no context '{name}'; there are {string.Join(", ", Names)}"
+            );
 
     /// <summary>Adds a context, or updates the existing context with that name.</summary>
     public void Set(string name, SavedContext context)
@@ -127,7 +147,8 @@ internal sealed class ContextFile
     /// <exception cref="UsageException">The file cannot be written.</exception>
     public void Save()
     {
-        string path = _path ?? throw new UsageException("there is no directory for contexts: set HOME or XDG_CONFIG_HOME");
+        string path = _path
+            ?? throw new UsageException("there is no directory for contexts: set HOME or XDG_CONFIG_HOME");
         try
         {
             string directory = Path.GetDirectoryName(path)!;
@@ -137,7 +158,10 @@ internal sealed class ContextFile
             }
             else
             {
-                Directory.CreateDirectory(directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+                Directory.CreateDirectory(
+                    directory,
+                    UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
+                );
             }
 
             IFileSystem files = LocalDisk.Open();
@@ -161,7 +185,9 @@ internal sealed class ContextFile
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or StorageIoException)
         {
-            throw new UsageException($"the contexts cannot be saved: {FileErrors.Of(path, e)}; set XDG_CONFIG_HOME to a directory that you can write to");
+            throw new UsageException(
+                $"the contexts cannot be saved: {FileErrors.Of(path, e)}; set XDG_CONFIG_HOME to a directory that you can write to"
+            );
         }
     }
 
@@ -175,5 +201,6 @@ internal sealed class ContextFile
         return part;
     }
 
-    private static string? Text(JsonObject json, string name) => json[name] is JsonValue value && value.TryGetValue(out string? text) ? text : null;
+    private static string? Text(JsonObject json, string name) =>
+        json[name] is JsonValue value && value.TryGetValue(out string? text) ? text : null;
 }

@@ -9,12 +9,18 @@ internal sealed class Credentials
     private const string PasswordVariable = "KVCTL_PASSWORD";
     private const string TokenVariable = "KVCTL_TOKEN";
 
-    private readonly TextOption _user = new("--user", "NAME",
-        "Your user name. The password comes from KVCTL_PASSWORD, or from a prompt. See also kvctl login.");
+    private readonly TextOption _user = new(
+        "--user",
+        "NAME",
+        "Your user name. The password comes from KVCTL_PASSWORD, or from a prompt. See also kvctl login."
+    );
 
-    private readonly TextOption _tokenFile = new("--token-file", "FILE",
+    private readonly TextOption _tokenFile = new(
+        "--token-file",
+        "FILE",
         "A file with a bearer token or a JWT, or - for standard input. A long command follows the file when it is renewed. Default: KVCTL_TOKEN, else the "
-        + "saved login unless --cert is given.");
+            + "saved login unless --cert is given."
+    );
 
     public void AddTo(RootCommand root) => root.AddRecursive(_user, _tokenFile);
 
@@ -24,8 +30,15 @@ internal sealed class Credentials
         parsed.GetValue(_user) is null && parsed.GetValue(_tokenFile) is { } path ? new TokenFile(io, path) : null;
 
     /// <summary>The <c>Authorization</c> header, unless there is a token file; null to send none.</summary>
-    /// <param name="hasCertificate">Whether there is a client certificate. A certificate takes precedence over a saved login.</param>
-    public AuthenticationHeaderValue? Read(ParseResult parsed, CommandIo io, IReadOnlyList<Uri> endpoints, bool hasCertificate)
+    /// <param name="hasCertificate">
+    /// Whether there is a client certificate. A certificate takes precedence over a saved login.
+    /// </param>
+    public AuthenticationHeaderValue? Read(
+        ParseResult parsed,
+        CommandIo io,
+        IReadOnlyList<Uri> endpoints,
+        bool hasCertificate
+    )
     {
         if (parsed.GetValue(_user) is { } user)
         {
@@ -33,12 +46,15 @@ internal sealed class Credentials
             return new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(pair)));
         }
 
-        string? token = io.Variable(TokenVariable)?.Trim() ?? (hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints));
+        string? token = io.Variable(TokenVariable)?.Trim()
+            ?? (hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints));
         return token is null ? null : new AuthenticationHeaderValue("Bearer", token);
     }
 
     /// <summary>A password from <c>KVCTL_PASSWORD</c>, or from a prompt.</summary>
-    /// <exception cref="UsageException">The password variable is not set, and there is no terminal to prompt on.</exception>
+    /// <exception cref="UsageException">
+    /// The password variable is not set, and there is no terminal to prompt on.
+    /// </exception>
     public static string Password(CommandIo io, string prompt, string variable = PasswordVariable)
     {
         if (io.Variable(variable) is { } given)

@@ -23,12 +23,13 @@ internal sealed class DurationOption : Option<string?>
 
     /// <summary>The duration; null if the option is absent and has no default.</summary>
     /// <exception cref="UsageException">The value is not a valid duration.</exception>
-    public TimeSpan? GetValue(Session session) => session.Parsed.GetValue(this) switch
-    {
-        null => null,
-        "0" or "0s" when AllowsZero => TimeSpan.Zero,
-        var text => Durations.Parse(Name, text, MaxHours),
-    };
+    public TimeSpan? GetValue(Session session) =>
+        session.Parsed.GetValue(this) switch
+        {
+            null => null,
+            "0" or "0s" when AllowsZero => TimeSpan.Zero,
+            var text => Durations.Parse(Name, text, MaxHours),
+        };
 
     /// <summary>The duration of an option that has a default.</summary>
     /// <inheritdoc cref="GetValue" path="/exception"/>

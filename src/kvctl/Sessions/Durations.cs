@@ -19,7 +19,11 @@ internal static class Durations
     /// <exception cref="UsageException">The text is not a valid duration.</exception>
     public static TimeSpan Parse(string option, string text, int maxHours = DefaultMaxHours)
     {
-        if (ApiDuration.TryParse(text, out long milliseconds) && milliseconds > 0 && milliseconds <= maxHours * 3_600_000L)
+        if (
+            ApiDuration.TryParse(text, out long milliseconds)
+            && milliseconds > 0
+            && milliseconds <= maxHours * 3_600_000L
+        )
         {
             return TimeSpan.FromMilliseconds(milliseconds);
         }
@@ -29,6 +33,8 @@ internal static class Durations
             throw new UsageException($"{option} '{text}' needs a unit, such as {text}s or {text}ms");
         }
 
-        throw new UsageException($"{option} '{text}' is not a duration from 1ms to {maxHours}h, such as 500ms, 10s or 2m");
+        throw new UsageException(
+            $"{option} '{text}' is not a duration from 1ms to {maxHours}h, such as 500ms, 10s or 2m"
+        );
     }
 }

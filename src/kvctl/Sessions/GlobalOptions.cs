@@ -7,70 +7,124 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>The options that all commands accept.</summary>
 internal sealed class GlobalOptions
 {
-    /// <summary>The addresses used by the nodes that <c>scripts/cluster.sh</c> starts, and by a server that is started without flags.</summary>
-    public const string DefaultEndpoints = "http://127.0.0.1:7401,http://127.0.0.1:7402,http://127.0.0.1:7403,http://127.0.0.1:7400";
+    /// <summary>
+    /// The addresses used by the nodes that <c>scripts/cluster.sh</c> starts, and by a server that is started without
+    /// flags.
+    /// </summary>
+    public const string DefaultEndpoints =
+        "http://127.0.0.1:7401,http://127.0.0.1:7402,http://127.0.0.1:7403,http://127.0.0.1:7400";
 
     private const int ClusterIdLength = 16;
 
-    private readonly TextOption _endpoints = new("--endpoints", "URL,…",
+    private readonly TextOption _endpoints = new(
+        "--endpoints",
+        "URL,…",
         "Client addresses of one or more nodes, separated by commas. Default: KVCTL_ENDPOINTS, else the current "
-        + "context, else 127.0.0.1 at ports 7401, 7402, 7403 and 7400.");
+            + "context, else 127.0.0.1 at ports 7401, 7402, 7403 and 7400."
+    );
 
-    private readonly TextOption _context = new("--context", "NAME", "A cluster saved with kvctl context add. Default: the current context.");
+    private readonly TextOption _context = new(
+        "--context",
+        "NAME",
+        "A cluster saved with kvctl context add. Default: the current context."
+    );
 
-    private readonly TextOption _clusterId = new("--cluster-id", "ID",
-        "Refuse to talk to any cluster but this one; kvctl status shows the id. Default: KVCTL_CLUSTER_ID, else the id of the saved context.");
+    private readonly TextOption _clusterId = new(
+        "--cluster-id",
+        "ID",
+        "Refuse to talk to any cluster but this one; kvctl status shows the id. Default: KVCTL_CLUSTER_ID, else the id of the saved context."
+    );
 
-    private readonly TextOption _timeout = new("--timeout", "DURATION",
+    private readonly TextOption _timeout = new(
+        "--timeout",
+        "DURATION",
         "How long one request may take, retries included, such as 500ms or 1m. Raise it if the nodes are slow or far away. "
-        + "Default: KVCTL_TIMEOUT, else 10s.");
+            + "Default: KVCTL_TIMEOUT, else 10s."
+    );
 
-    private readonly TextOption _output = new("--output", "text|json", "text, or json for scripts.", "-o") { DefaultValueFactory = _ => "text" };
+    private readonly TextOption _output = new("--output", "text|json", "text, or json for scripts.", "-o")
+    {
+        DefaultValueFactory = _ => "text",
+    };
 
-    private readonly TextOption _consistency = SharedOptions.Text("--consistency", "linearizable|stale", "linearizable",
-        "linearizable: sees every earlier write. stale: reads one node's state, even without a quorum.");
+    private readonly TextOption _consistency = SharedOptions.Text(
+        "--consistency",
+        "linearizable|stale",
+        "linearizable",
+        "linearizable: sees every earlier write. stale: reads one node's state, even without a quorum."
+    );
 
-    private readonly TextOption _caFile = new("--cacert", "FILE", "For https:// endpoints: the CA certificates to trust, in PEM. Default: KVCTL_CACERT, else "
-        + "those of the saved context or the system.");
-    private readonly TextOption _certificate = new("--cert", "FILE", "The client certificate, in PEM. Default: KVCTL_CERT.");
+    private readonly TextOption _caFile = new(
+        "--cacert",
+        "FILE",
+        "For https:// endpoints: the CA certificates to trust, in PEM. Default: KVCTL_CACERT, else "
+            + "those of the saved context or the system."
+    );
+    private readonly TextOption _certificate = new(
+        "--cert",
+        "FILE",
+        "The client certificate, in PEM. Default: KVCTL_CERT."
+    );
     private readonly TextOption _key = new("--key", "FILE", "The key of --cert. Default: KVCTL_KEY.");
 
     public Credentials Credentials { get; } = new();
 
     public void AddTo(RootCommand root)
     {
-        root.AddRecursive(_endpoints, _context, _clusterId, _timeout, _output, _consistency, _caFile, _certificate, _key);
+        root.AddRecursive(
+            _endpoints,
+            _context,
+            _clusterId,
+            _timeout,
+            _output,
+            _consistency,
+            _caFile,
+            _certificate,
+            _key
+        );
         Credentials.AddTo(root);
     }
 
     /// <summary>Whether to print JSON.</summary>
-    public bool IsJson(ParseResult parsed) => parsed.GetValue(_output) switch
-    {
-        "json" => true,
-        "text" => false,
-        { } other => throw new UsageException($"--output '{other}' must be text or json"),
-        null => false,
-    };
+    public bool IsJson(ParseResult parsed) =>
+        parsed.GetValue(_output) switch
+        {
+            "json" => true,
+            "text" => false,
+            { } other => throw new UsageException($"--output '{other}' must be text or json"),
+            null => false,
+        };
 
-    public ReadConsistency Consistency(ParseResult parsed) => parsed.GetValue(_consistency) switch
-    {
-        "linearizable" => ReadConsistency.Linearizable,
-        "stale" => ReadConsistency.Stale,
-        var other => throw new UsageException($"--consistency '{other}' must be linearizable or stale"),
-    };
+    public ReadConsistency Consistency(ParseResult parsed) =>
+        parsed.GetValue(_consistency) switch
+        {
+            "linearizable" => ReadConsistency.Linearizable,
+            "stale" => ReadConsistency.Stale,
+            var other => throw new UsageException($"--consistency '{other}' must be linearizable or stale"),
+        };
 
-    public TimeSpan Timeout(ParseResult parsed, CommandIo io) => parsed.GetValue(_timeout) is { } given ? Durations.Parse("--timeout", given)
-        : Durations.Parse("KVCTL_TIMEOUT", io.Variable("KVCTL_TIMEOUT") ?? "10s");
+    public TimeSpan Timeout(ParseResult parsed, CommandIo io) =>
+        parsed.GetValue(_timeout) is { } given
+            ? Durations.Parse("--timeout", given)
+            : Durations.Parse("KVCTL_TIMEOUT", io.Variable("KVCTL_TIMEOUT") ?? "10s");
 
     /// <summary>The TLS options; null for the system's defaults.</summary>
     /// <param name="saved">The CA file of the context in use.</param>
-    public SslClientAuthenticationOptions? Tls(ParseResult parsed, CommandIo io, string? saved) => TlsFiles.Read(
-        "--cacert", CaFile(parsed, io) ?? saved, Path(parsed, io, _certificate, "KVCTL_CERT"), Path(parsed, io, _key, "KVCTL_KEY"));
+    public SslClientAuthenticationOptions? Tls(ParseResult parsed, CommandIo io, string? saved) =>
+        TlsFiles.Read(
+            "--cacert",
+            CaFile(parsed, io) ?? saved,
+            Path(parsed, io, _certificate, "KVCTL_CERT"),
+            Path(parsed, io, _key, "KVCTL_KEY")
+        );
 
     /// <summary>The file in <c>--cacert</c> or <c>KVCTL_CACERT</c>; null if neither is set.</summary>
     public string? CaFile(ParseResult parsed, CommandIo io) => Path(parsed, io, _caFile, "KVCTL_CACERT");
 
-    /// <summary>Selects the cluster. The endpoints come from the command line, or else from KVCTL_ENDPOINTS, or else from the current saved context.</summary>
+    /// <summary>
+    /// Selects the cluster. The endpoints come from the command line, or else from KVCTL_ENDPOINTS, or else from the
+    /// current saved context.
+    /// </summary>
     public TargetCluster Target(ParseResult parsed, CommandIo io)
     {
         string? given = parsed.GetValue(_endpoints);
@@ -83,12 +137,21 @@ internal sealed class GlobalOptions
         string? text = given ?? (name is null ? io.Environment("KVCTL_ENDPOINTS") : null);
         if (!string.IsNullOrWhiteSpace(text))
         {
-            return new TargetCluster(ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text), IsExplicit: true, ClusterId(parsed, io));
+            return new TargetCluster(
+                ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text),
+                IsExplicit: true,
+                ClusterId(parsed, io)
+            );
         }
 
         var file = ContextFile.Read(io);
         return (name ?? file.Current) is { } used && file.Get(used) is var context
-            ? new TargetCluster(ParseEndpoints($"context {used}", context.Endpoints), IsExplicit: true, ClusterId(parsed, io) ?? context.ClusterId, context)
+            ? new TargetCluster(
+                ParseEndpoints($"context {used}", context.Endpoints),
+                IsExplicit: true,
+                ClusterId(parsed, io) ?? context.ClusterId,
+                context
+            )
             : new TargetCluster(ParseEndpoints("", DefaultEndpoints), IsExplicit: false, ClusterId(parsed, io));
     }
 
@@ -98,11 +161,14 @@ internal sealed class GlobalOptions
     private string? ClusterId(ParseResult parsed, CommandIo io)
     {
         (string source, string? text) = parsed.GetValue(_clusterId) is { } given
-            ? ("--cluster-id", given) : ("KVCTL_CLUSTER_ID", io.Environment("KVCTL_CLUSTER_ID"));
+            ? ("--cluster-id", given)
+            : ("KVCTL_CLUSTER_ID", io.Environment("KVCTL_CLUSTER_ID"));
         string id = text?.Trim() ?? "";
         return id.Length == 0 ? null
             : id.Length == ClusterIdLength && id.All(char.IsAsciiHexDigit) ? id.ToLowerInvariant()
-            : throw new UsageException($"{source} '{id}' is not a cluster's id: that is {ClusterIdLength} hexadecimal digits, and kvctl status shows it");
+            : throw new UsageException(
+                $"{source} '{id}' is not a cluster's id: that is {ClusterIdLength} hexadecimal digits, and kvctl status shows it"
+            );
     }
 
     /// <summary>Parses addresses that are separated by commas.</summary>
@@ -113,8 +179,13 @@ internal sealed class GlobalOptions
         foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
         {
             string url = part.Contains("://") ? part : "http://" + part;
-            if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) || endpoint.Scheme is not ("http" or "https")
-                || endpoint.PathAndQuery != "/" || endpoint.UserInfo.Length > 0 || endpoint.Fragment.Length > 0)
+            if (
+                !Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint)
+                || endpoint.Scheme is not ("http" or "https")
+                || endpoint.PathAndQuery != "/"
+                || endpoint.UserInfo.Length > 0
+                || endpoint.Fragment.Length > 0
+            )
             {
                 throw new UsageException($"{source}: '{part}' is not http://HOST:PORT or https://HOST:PORT");
             }
@@ -131,8 +202,15 @@ internal sealed class GlobalOptions
 
 /// <summary>The cluster that a command talks to.</summary>
 /// <param name="Endpoints">The client addresses of the cluster's nodes.</param>
-/// <param name="IsExplicit">True if the user specified the endpoints. The default endpoints are only guesses, so it is normal for some of them to be
-/// unreachable.</param>
+/// <param name="IsExplicit">
+/// True if the user specified the endpoints. The default endpoints are only guesses, so it is normal for some of them
+/// to be unreachable.
+/// </param>
 /// <param name="ClusterId">The expected cluster id; null to accept the cluster at the endpoints.</param>
 /// <param name="Context">The saved context that supplied the endpoints, or null.</param>
-internal sealed record TargetCluster(IReadOnlyList<Uri> Endpoints, bool IsExplicit, string? ClusterId, SavedContext? Context = null);
+internal sealed record TargetCluster(
+    IReadOnlyList<Uri> Endpoints,
+    bool IsExplicit,
+    string? ClusterId,
+    SavedContext? Context = null
+);

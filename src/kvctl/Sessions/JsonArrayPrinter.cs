@@ -1,6 +1,9 @@
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>Prints a JSON object with one long array, item by item. Nothing is printed before the first item, so a failed request leaves no output.</summary>
+/// <summary>
+/// Prints a JSON object with one long array, item by item. Nothing is printed before the first item, so a failed
+/// request leaves no output.
+/// </summary>
 /// <param name="start">The object up to the array, such as <c>{"keys":</c>.</param>
 internal sealed class JsonArrayPrinter(Session session, string start)
 {

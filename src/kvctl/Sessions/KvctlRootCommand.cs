@@ -4,7 +4,10 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>The root of the command tree. The root command holds what every <see cref="Session"/> needs: the global options and the standard streams.</summary>
+/// <summary>
+/// The root of the command tree. The root command holds what every <see cref="Session"/> needs: the global options and
+/// the standard streams.
+/// </summary>
 internal sealed class KvctlRootCommand : RootCommand
 {
     public KvctlRootCommand(CommandIo io)
@@ -13,8 +16,8 @@ internal sealed class KvctlRootCommand : RootCommand
         Io = io;
         Directives.Clear();
 
-        // Remove the help aliases that begin with a slash, because keys and paths can begin with one too. If "/h" were an alias for --help, "put /h 1" would
-        // print the help and exit with 0 instead of writing the key.
+        // Remove the help aliases that begin with a slash, because keys and paths can begin with one too. If "/h" were
+        // an alias for --help, "put /h 1" would print the help and exit with 0 instead of writing the key.
         HelpOption help = Options.OfType<HelpOption>().Single();
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");
@@ -39,41 +42,54 @@ internal sealed class KvctlRootCommand : RootCommand
 /// <summary>Connects commands to sessions.</summary>
 internal static class CommandExtensions
 {
-    /// <summary>Sets the command's action: the <paramref name="run"/> callback executes in a <see cref="Session"/> when the command is invoked. Exceptions
-    /// become a message and an exit code.</summary>
+    /// <summary>
+    /// Sets the command's action: the <paramref name="run"/> callback executes in a <see cref="Session"/> when the
+    /// command is invoked. Exceptions become a message and an exit code.
+    /// </summary>
     /// <param name="command">A subcommand, at any depth, of a <see cref="KvctlRootCommand"/>.</param>
-    /// <param name="isWrite">True if the command writes to the store, so that an interruption leaves the outcome unknown.</param>
+    /// <param name="isWrite">
+    /// True if the command writes to the store, so that an interruption leaves the outcome unknown.
+    /// </param>
     /// <param name="run">Returns the exit code.</param>
     public static void SetAction(this Command command, bool isWrite, Func<Session, CancellationToken, Task<int>> run) =>
-        command.SetAction(async (parsed, cancellationToken) =>
-        {
-            var root = (KvctlRootCommand)parsed.RootCommandResult.Command;
-            Session? session = null;
-            try
+        command.SetAction(
+            async (parsed, cancellationToken) =>
             {
-                session = new Session(parsed, root.GlobalOptions, root.Io);
-                return await run(session, cancellationToken);
+                var root = (KvctlRootCommand)parsed.RootCommandResult.Command;
+                Session? session = null;
+                try
+                {
+                    session = new Session(parsed, root.GlobalOptions, root.Io);
+                    return await run(session, cancellationToken);
+                }
+                catch (UsageException e)
+                {
+                    root.Io.Note(e.Message);
+                    return ExitCode.Usage;
+                }
+                catch (RaftStoreException e)
+                {
+                    return RequestErrors.Report(
+                        root.Io,
+                        session?.IsJson == true,
+                        command.FullName()["kvctl ".Length..],
+                        e
+                    );
+                }
+                catch (OperationCanceledException)
+                {
+                    bool mayBeApplied = isWrite && session?.HasClient == true;
+                    root.Io.Say(
+                        mayBeApplied ? "kvctl: interrupted; the write may have been applied" : "kvctl: interrupted"
+                    );
+                    return mayBeApplied ? ExitCode.Unknown : ExitCode.Unavailable;
+                }
+                finally
+                {
+                    session?.Dispose();
+                }
             }
-            catch (UsageException e)
-            {
-                root.Io.Note(e.Message);
-                return ExitCode.Usage;
-            }
-            catch (RaftStoreException e)
-            {
-                return RequestErrors.Report(root.Io, session?.IsJson == true, command.FullName()["kvctl ".Length..], e);
-            }
-            catch (OperationCanceledException)
-            {
-                bool mayBeApplied = isWrite && session?.HasClient == true;
-                root.Io.Say(mayBeApplied ? "kvctl: interrupted; the write may have been applied" : "kvctl: interrupted");
-                return mayBeApplied ? ExitCode.Unknown : ExitCode.Unavailable;
-            }
-            finally
-            {
-                session?.Dispose();
-            }
-        });
+        );
 
     /// <summary>Adds options that also apply to all subcommands.</summary>
     public static void AddRecursive(this Command command, params Option[] options)
@@ -87,5 +103,7 @@ internal static class CommandExtensions
 
     /// <summary>The words that invoke a command, such as <c>kvctl snapshot save</c>.</summary>
     public static string FullName(this Command command) =>
-        command.Parents.OfType<Command>().FirstOrDefault() is { } parent ? $"{parent.FullName()} {command.Name}" : "kvctl";
+        command.Parents.OfType<Command>().FirstOrDefault() is { } parent
+            ? $"{parent.FullName()} {command.Name}"
+            : "kvctl";
 }

@@ -10,16 +10,23 @@ internal sealed class MomentOption : Option<string?>
     public MomentOption(string name, string description, params string[] aliases)
         : base(name, aliases) => (Description, HelpName) = (description, "MOMENT");
 
-    /// <summary>Parses a moment. An age becomes a time by this machine's clock, because a node's clock may be the one that is wrong.</summary>
+    /// <summary>
+    /// Parses a moment. An age becomes a time by this machine's clock, because a node's clock may be the one that is
+    /// wrong.
+    /// </summary>
     /// <param name="name">The name of the option or argument, for error messages.</param>
     /// <exception cref="UsageException">The text is not a moment, or is in the future.</exception>
     public static Moment Parse(string name, string text) =>
         !Moment.TryParse(text, out Moment? moment) ? throw new UsageException($"{name} '{text}' is not {Moment.Syntax}")
         : ChangeFormat.IsInFuture(moment.Time)
-            ? throw new UsageException($"{name} '{text}' is in the future; it is now {Moment.Format(DateTimeOffset.UtcNow)}")
+            ? throw new UsageException(
+                $"{name} '{text}' is in the future; it is now {Moment.Format(DateTimeOffset.UtcNow)}"
+            )
         : moment.Fix(DateTimeOffset.UtcNow);
 
-    /// <summary>Finds the revision of a moment, and warns if the leader's clock is ahead. Only a time needs a request.</summary>
+    /// <summary>
+    /// Finds the revision of a moment, and warns if the leader's clock is ahead. Only a time needs a request.
+    /// </summary>
     /// <exception cref="RaftStoreException">The time is compacted or in doubt.</exception>
     public static async Task<long> ResolveAsync(Session session, Moment moment, CancellationToken cancellationToken)
     {
@@ -28,11 +35,17 @@ internal sealed class MomentOption : Option<string?>
             return revision;
         }
 
-        ResolvedMoment found = await session.Client.History.ResolveAsync(moment, session.Consistency, cancellationToken);
+        ResolvedMoment found = await session.Client.History.ResolveAsync(
+            moment,
+            session.Consistency,
+            cancellationToken
+        );
         if (found.NextChangeTime is { } next && ChangeFormat.IsInFuture(next))
         {
-            session.Note($"the times from revision {found.Revision + 1} on are in doubt: it is dated {Moment.Format(next)}, which is ahead of this machine's "
-                + $"clock. Using revision {found.Revision}; check it with kvctl log");
+            session.Note(
+                $"the times from revision {found.Revision + 1} on are in doubt: it is dated {Moment.Format(next)}, which is ahead of this machine's "
+                    + $"clock. Using revision {found.Revision}; check it with kvctl log"
+            );
         }
 
         return found.Revision;
@@ -41,7 +54,9 @@ internal sealed class MomentOption : Option<string?>
     /// <summary>The revision or the time; null if the option is absent.</summary>
     /// <inheritdoc cref="Parse" path="/exception"/>
     public Moment? GetValue(Session session) =>
-        session.Parsed.GetValue(this) is { } text ? Parse(session.Parsed.GetResult(this)?.IdentifierToken?.Value ?? Name, text) : null;
+        session.Parsed.GetValue(this) is { } text
+            ? Parse(session.Parsed.GetResult(this)?.IdentifierToken?.Value ?? Name, text)
+            : null;
 
     /// <summary>The moment's revision; null if the option is absent.</summary>
     /// <exception cref="UsageException">The value is not a moment, or is in the future.</exception>

@@ -25,7 +25,8 @@ internal sealed class NumberOption<T> : Option<T?>
 
     /// <summary>The number; null if the option is absent and has no default.</summary>
     /// <exception cref="UsageException">The number is out of range.</exception>
-    public T? GetValue(Session session) => session.Parsed.GetValue(this) is { } value ? Numbers.InRange(Name, value, Min, Max) : null;
+    public T? GetValue(Session session) =>
+        session.Parsed.GetValue(this) is { } value ? Numbers.InRange(Name, value, Min, Max) : null;
 
     /// <summary>The number of an option that has a default.</summary>
     /// <inheritdoc cref="GetValue" path="/exception"/>
@@ -40,6 +41,12 @@ internal static class Numbers
     /// <param name="max">Null for no limit.</param>
     /// <exception cref="UsageException">The value is out of range.</exception>
     public static T InRange<T>(string name, T value, T min, T? max = null)
-        where T : struct, IBinaryInteger<T> => value >= min && value <= (max ?? value) ? value
-        : throw new UsageException(max is null ? $"{name} must be at least {min}, not {value}" : $"{name} {value} is not between {min} and {max}");
+        where T : struct, IBinaryInteger<T> =>
+        value >= min && value <= (max ?? value)
+            ? value
+            : throw new UsageException(
+                max is null
+                    ? $"{name} must be at least {min}, not {value}"
+                    : $"{name} {value} is not between {min} and {max}"
+            );
 }

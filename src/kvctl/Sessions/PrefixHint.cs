@@ -6,12 +6,26 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>Helps a user who gave a prefix to a command that takes one key.</summary>
 internal static class PrefixHint
 {
-    /// <summary>Suggests another command if a name is no key, but keys begin with it. A failed request only costs the hint.</summary>
-    /// <param name="command">A command with PREFIX in it. It must change nothing, because a pasted hint may reach another cluster.</param>
+    /// <summary>
+    /// Suggests another command if a name is no key, but keys begin with it. A failed request only costs the hint.
+    /// </summary>
+    /// <param name="command">
+    /// A command with PREFIX in it. It must change nothing, because a pasted hint may reach another cluster.
+    /// </param>
     /// <returns>True if the hint was given.</returns>
-    public static async Task<bool> TryNoteAsync(Session session, string name, string command, CancellationToken cancellationToken)
+    public static async Task<bool> TryNoteAsync(
+        Session session,
+        string name,
+        string command,
+        CancellationToken cancellationToken
+    )
     {
-        ListOptions options = new() { PageSize = 1, KeysOnly = true, Consistency = session.Consistency };
+        ListOptions options = new()
+        {
+            PageSize = 1,
+            KeysOnly = true,
+            Consistency = session.Consistency,
+        };
         ListPage page;
         try
         {
@@ -28,7 +42,9 @@ internal static class PrefixHint
         }
 
         string word = TextFormat.ShellWord(name);
-        session.Note($"{word} is only a prefix, of keys such as {TerminalEscaper.Line(first.Key.Span)}. Try: kvctl {command.Replace("PREFIX", word)}");
+        session.Note(
+            $"{word} is only a prefix, of keys such as {TerminalEscaper.Line(first.Key.Span)}. Try: kvctl {command.Replace("PREFIX", word)}"
+        );
         return true;
     }
 }

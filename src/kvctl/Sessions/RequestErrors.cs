@@ -7,9 +7,12 @@ namespace RaftStore.Kvctl.Sessions;
 internal static class RequestErrors
 {
     /// <summary>The advice for an expired certificate; see <see cref="IsCertificateExpired"/>.</summary>
-    public const string RenewCertificate = "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
+    public const string RenewCertificate =
+        "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
 
-    /// <summary>Maps the HTTP API parameters that appear in the server's error messages to the corresponding kvctl options.</summary>
+    /// <summary>
+    /// Maps the HTTP API parameters that appear in the server's error messages to the corresponding kvctl options.
+    /// </summary>
     private static readonly (string Api, string Kvctl)[] Translations =
     [
         ("?force=true", "--force"),
@@ -33,28 +36,38 @@ internal static class RequestErrors
         if (isJson)
         {
             string outcome = failure.MayHaveBeenApplied() ? "unknown" : "not-applied";
-            ErrorOutput error = new(failure.Message, outcome, failure.Status, failure.Type, failure.Detail, failure.Leader);
+            ErrorOutput error = new(
+                failure.Message,
+                outcome,
+                failure.Status,
+                failure.Type,
+                failure.Detail,
+                failure.Leader
+            );
             io.Error.WriteLine(Json.Serialize(error, SessionJson.Default.ErrorOutput));
         }
         else
         {
-            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{TerminalEscaper.Line(ReasonOf(failure))}{Advice(command, failure)}");
+            io.Say(
+                $"kvctl: {command}: {OutcomeOf(command, failure)}{TerminalEscaper.Line(ReasonOf(failure))}{Advice(command, failure)}"
+            );
         }
 
         return CodeOf(failure);
     }
 
-    public static int CodeOf(RaftStoreException failure) => failure switch
-    {
-        { Outcome: not WriteOutcome.NotApplied } => ExitCode.Unknown,
-        { Code: RaftStoreErrorCode.WrongCluster or RaftStoreErrorCode.TimeInDoubt } => ExitCode.Usage,
-        { IsDenied: true } => ExitCode.Denied,
-        { Status: 409 or 412 } => ExitCode.ConditionFailed,
-        { Status: 404, Type: null } => ExitCode.Unavailable,
-        { Status: 404 } => ExitCode.NotFound,
-        { Status: >= 400 and < 500 and not (408 or 429) } => ExitCode.Usage,
-        _ => ExitCode.Unavailable,
-    };
+    public static int CodeOf(RaftStoreException failure) =>
+        failure switch
+        {
+            { Outcome: not WriteOutcome.NotApplied } => ExitCode.Unknown,
+            { Code: RaftStoreErrorCode.WrongCluster or RaftStoreErrorCode.TimeInDoubt } => ExitCode.Usage,
+            { IsDenied: true } => ExitCode.Denied,
+            { Status: 409 or 412 } => ExitCode.ConditionFailed,
+            { Status: 404, Type: null } => ExitCode.Unavailable,
+            { Status: 404 } => ExitCode.NotFound,
+            { Status: >= 400 and < 500 and not (408 or 429) } => ExitCode.Usage,
+            _ => ExitCode.Unavailable,
+        };
 
     private static string OutcomeOf(string command, RaftStoreException failure)
     {
@@ -63,25 +76,42 @@ internal static class RequestErrors
             return $"outcome unknown: it may have been applied, so {HowToVerify(command)} before you repeat it. ";
         }
 
-        bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
-            or "edit" or "undo" or "revert" or "upgrade finalize" or "quota set" or "quota delete"
+        bool isWrite =
+            command
+                is "put"
+                    or "del"
+                    or "compact"
+                    or "settings set"
+                    or "transfer"
+                    or "txn"
+                    or "import"
+                    or "lease grant"
+                    or "lease revoke"
+                    or "edit"
+                    or "undo"
+                    or "revert"
+                    or "upgrade finalize"
+                    or "quota set"
+                    or "quota delete"
             || (command.StartsWith("member ") && command != "member list");
         return isWrite ? "not applied. " : "";
     }
 
-    private static string HowToVerify(string command) => command switch
-    {
-        "transfer" => "check who leads (kvctl status)",
-        "upgrade finalize" => "check the rules version (kvctl status -o json)",
-        "compact" => "check the compacted revision (kvctl status -o json)",
-        "undo" or "revert" => "check the newest change (kvctl log)",
-        "settings set" => "check the settings (kvctl settings)",
-        "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
-        "lease grant" or "lease revoke" => "look at kvctl lease list",
-        "auth apply" or "issuer add" or "issuer map" or "issuer unmap" or "issuer delete" => "check the result (kvctl auth export)",
-        _ when command.StartsWith("member ") => "check the members (kvctl member list)",
-        _ => "read the key",
-    };
+    private static string HowToVerify(string command) =>
+        command switch
+        {
+            "transfer" => "check who leads (kvctl status)",
+            "upgrade finalize" => "check the rules version (kvctl status -o json)",
+            "compact" => "check the compacted revision (kvctl status -o json)",
+            "undo" or "revert" => "check the newest change (kvctl log)",
+            "settings set" => "check the settings (kvctl settings)",
+            "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
+            "lease grant" or "lease revoke" => "look at kvctl lease list",
+            "auth apply" or "issuer add" or "issuer map" or "issuer unmap" or "issuer delete" =>
+                "check the result (kvctl auth export)",
+            _ when command.StartsWith("member ") => "check the members (kvctl member list)",
+            _ => "read the key",
+        };
 
     /// <summary>Returns the server's error message if there is one, otherwise the client-side error.</summary>
     private static string ReasonOf(RaftStoreException failure)
@@ -95,37 +125,46 @@ internal static class RequestErrors
         return detail.TrimEnd('.') + ".";
     }
 
-    private static string Advice(string command, RaftStoreException failure) => failure switch
-    {
-        { Code: RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt } when command is "log" or "history" =>
-            " Without --since and --until, the log shows all that is left.",
-        { Code: RaftStoreErrorCode.Compacted } when command == "revert" => " If the nodes take backups, add --from-backup with their --backup-to.",
-        { Code: RaftStoreErrorCode.Compacted } when command == "undo" => " An undo needs the revision before it. See kvctl revert --from-backup.",
-        { Code: RaftStoreErrorCode.ConditionFailed } when command == "undo" => " To take back the later changes too, use kvctl revert.",
-        { Status: 403 } when command == "undo" => " With --prefix, you may be able to undo a part of the revision.",
-        { Status: 413 or 507 } when command is "undo" or "revert" =>
-            " Before you delete keys, save the old values: kvctl export PREFIX --at LAST_GOOD_REVISION >FILE.",
-        { Status: 413 } when command == "del" => " A deletion is one revision, so delete longer prefixes one by one.",
-        { Status: 414 } => " The key is too long for a URL; use kvctl txn.",
-        { Code: RaftStoreErrorCode.WrongCluster, Status: not null } =>
-            " Correct --endpoints or --cluster-id. After a restore, log in with --endpoints, and then repeat kvctl context add.",
-        { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
-        _ when IsCertificateExpired(failure) => " " + RenewCertificate,
-        { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
-            failure.Message.Contains("NameMismatch")
-                ? " Use a host name from the certificate, or issue a new one with tls init --hosts."
-            : failure.Message.Contains("not trusted") ? " Give the cluster's CA certificate with --cacert." : "",
-        { Status: null } when failure.Message.Contains("client certificate") => " Check --cert and --key.",
-        { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
-            " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
-        { Status: 401, Detail: { } detail } when detail.StartsWith("The token is refused") => "",
-        { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
-        { Status: null, Outcome: WriteOutcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
-        _ => "",
-    };
+    private static string Advice(string command, RaftStoreException failure) =>
+        failure switch
+        {
+            { Code: RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt }
+                when command is "log" or "history" => " Without --since and --until, the log shows all that is left.",
+            { Code: RaftStoreErrorCode.Compacted } when command == "revert" =>
+                " If the nodes take backups, add --from-backup with their --backup-to.",
+            { Code: RaftStoreErrorCode.Compacted } when command == "undo" =>
+                " An undo needs the revision before it. See kvctl revert --from-backup.",
+            { Code: RaftStoreErrorCode.ConditionFailed } when command == "undo" =>
+                " To take back the later changes too, use kvctl revert.",
+            { Status: 403 } when command == "undo" => " With --prefix, you may be able to undo a part of the revision.",
+            { Status: 413 or 507 } when command is "undo" or "revert" =>
+                " Before you delete keys, save the old values: kvctl export PREFIX --at LAST_GOOD_REVISION >FILE.",
+            { Status: 413 } when command == "del" =>
+                " A deletion is one revision, so delete longer prefixes one by one.",
+            { Status: 414 } => " The key is too long for a URL; use kvctl txn.",
+            { Code: RaftStoreErrorCode.WrongCluster, Status: not null } =>
+                " Correct --endpoints or --cluster-id. After a restore, log in with --endpoints, and then repeat kvctl context add.",
+            { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
+            _ when IsCertificateExpired(failure) => " " + RenewCertificate,
+            { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
+                failure.Message.Contains("NameMismatch")
+                    ? " Use a host name from the certificate, or issue a new one with tls init --hosts."
+                : failure.Message.Contains("not trusted") ? " Give the cluster's CA certificate with --cacert."
+                : "",
+            { Status: null } when failure.Message.Contains("client certificate") => " Check --cert and --key.",
+            { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
+                " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
+            { Status: 401, Detail: { } detail } when detail.StartsWith("The token is refused") => "",
+            { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
+            { Status: null, Outcome: WriteOutcome.NotApplied } =>
+                " Is the cluster up, and are these its addresses (--endpoints)?",
+            _ => "",
+        };
 
-    /// <summary>Whether a node's certificate was rejected as expired or not yet valid. Only the exception's message says why a certificate was
-    /// rejected.</summary>
+    /// <summary>
+    /// Whether a node's certificate was rejected as expired or not yet valid. Only the exception's message says why a
+    /// certificate was rejected.
+    /// </summary>
     public static bool IsCertificateExpired(RaftStoreException? failure) =>
         failure is { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } }
         && failure.Message.Contains("NotTimeValid");

@@ -11,8 +11,10 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>One run of a command: its options, its client and its output.</summary>
 internal sealed class Session : IDisposable
 {
-    /// <summary><c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. If <c>RAFTSTORE_FENCE</c> is set, kvctl sends its
-    /// value as the fencing token of each write.</summary>
+    /// <summary>
+    /// <c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. If
+    /// <c>RAFTSTORE_FENCE</c> is set, kvctl sends its value as the fencing token of each write.
+    /// </summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
     private const int MaxKeyBytes = Kv.HardLimits.MaxKeyBytes;
@@ -41,7 +43,9 @@ internal sealed class Session : IDisposable
         HasExplicitEndpoints = target.IsExplicit;
         IsContext = target.Context is not null;
         _tokenFile = new Lazy<TokenFile?>(() => options.Credentials.OpenTokenFile(parsed, io));
-        _authorization = new Lazy<AuthenticationHeaderValue?>(() => options.Credentials.Read(parsed, io, target.Endpoints, HasCertificate));
+        _authorization = new Lazy<AuthenticationHeaderValue?>(() =>
+            options.Credentials.Read(parsed, io, target.Endpoints, HasCertificate)
+        );
     }
 
     public ParseResult Parsed { get; }
@@ -67,7 +71,8 @@ internal sealed class Session : IDisposable
     public bool HasCertificate => Tls?.ClientCertificateContext is not null;
 
     /// <summary>The <c>Authorization</c> header; null without credentials.</summary>
-    public AuthenticationHeaderValue? Authorization => TokenFile is { } file ? new AuthenticationHeaderValue("Bearer", file.Read()) : _authorization.Value;
+    public AuthenticationHeaderValue? Authorization =>
+        TokenFile is { } file ? new AuthenticationHeaderValue("Bearer", file.Read()) : _authorization.Value;
 
     /// <summary>The file in <c>--token-file</c>; null without one.</summary>
     public TokenFile? TokenFile => _tokenFile.Value;
@@ -77,36 +82,53 @@ internal sealed class Session : IDisposable
 
     public IReadOnlyList<Uri> Endpoints { get; }
 
-    /// <summary>Whether the user specified the endpoints. The default endpoints are only guesses, so it is normal for some of them to be unreachable.</summary>
+    /// <summary>
+    /// Whether the user specified the endpoints. The default endpoints are only guesses, so it is normal for some of
+    /// them to be unreachable.
+    /// </summary>
     public bool HasExplicitEndpoints { get; }
 
     /// <summary>Whether the endpoints come from a saved context.</summary>
     public bool IsContext { get; }
 
-    public RaftStoreClient Client => _client ??= Connect(options =>
-    {
-        options.EndpointsAreGuesses = !HasExplicitEndpoints;
-        options.ClusterId = ClusterId;
-        options.Fence = Io.Variable(FenceVariable) is { } fence
-            ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'") : null;
-    });
+    public RaftStoreClient Client =>
+        _client ??= Connect(options =>
+        {
+            options.EndpointsAreGuesses = !HasExplicitEndpoints;
+            options.ClusterId = ClusterId;
+            options.Fence = Io.Variable(FenceVariable) is { } fence
+                ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'")
+                : null;
+        });
 
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
     public bool HasClient => _client is not null;
 
     /// <summary><c>NAME:PASSWORD</c>; null without <c>--user</c>.</summary>
-    private string? Login => Authorization is { Scheme: "Basic", Parameter: { } pair } ? Encoding.UTF8.GetString(Convert.FromBase64String(pair)) : null;
+    private string? Login =>
+        Authorization is { Scheme: "Basic", Parameter: { } pair }
+            ? Encoding.UTF8.GetString(Convert.FromBase64String(pair))
+            : null;
 
     /// <summary>The bearer token; null if there is none.</summary>
     private string? Token => Login is null ? Authorization?.Parameter : null;
 
-    /// <summary>Returns the members once the cluster has a leader; null if no election ends within <see cref="Timeout"/>.</summary>
+    /// <summary>
+    /// Returns the members once the cluster has a leader; null if no election ends within <see cref="Timeout"/>.
+    /// </summary>
     /// <exception cref="RaftStoreException">No node responds.</exception>
     public async Task<ClusterStatus?> WaitForLeaderAsync(CancellationToken cancellationToken)
     {
-        for (var waited = Stopwatch.StartNew(); waited.Elapsed < Timeout; await Task.Delay(TimeSpan.FromMilliseconds(200), cancellationToken))
+        for (
+            var waited = Stopwatch.StartNew();
+            waited.Elapsed < Timeout;
+            await Task.Delay(TimeSpan.FromMilliseconds(200), cancellationToken)
+        )
         {
-            if (await Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken) is { Leader.Length: > 0 } cluster)
+            if (
+                await Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken) is
+                { Leader.Length: > 0 } cluster
+            )
             {
                 return cluster;
             }
@@ -115,8 +137,10 @@ internal sealed class Session : IDisposable
         return null;
     }
 
-    /// <summary>Creates a client for a command line. The client uses only the given endpoints, and opens no session. Requests fail fast if no node is
-    /// listening.</summary>
+    /// <summary>
+    /// Creates a client for a command line. The client uses only the given endpoints, and opens no session. Requests
+    /// fail fast if no node is listening.
+    /// </summary>
     /// <exception cref="UsageException">The credentials are malformed.</exception>
     public RaftStoreClient Connect(Action<RaftStoreClientOptions> configure)
     {
@@ -152,13 +176,18 @@ internal sealed class Session : IDisposable
 
     public void Dispose() => _client?.Dispose();
 
-    /// <summary>The bytes of a prefix from the command line. Warns about a trailing asterisk, which is a wildcard only in a role's permissions.</summary>
+    /// <summary>
+    /// The bytes of a prefix from the command line. Warns about a trailing asterisk, which is a wildcard only in a
+    /// role's permissions.
+    /// </summary>
     /// <inheritdoc cref="KeyBytes" path="/exception"/>
     public byte[] PrefixBytes(string text)
     {
         if (text.EndsWith('*'))
         {
-            Note($"the * in the prefix '{text}' is an ordinary character, not a wildcard. Did you mean '{text.TrimEnd('*')}'?");
+            Note(
+                $"the * in the prefix '{text}' is an ordinary character, not a wildcard. Did you mean '{text.TrimEnd('*')}'?"
+            );
         }
 
         return KeyBytes("prefix", text);
@@ -178,13 +207,19 @@ internal sealed class Session : IDisposable
     }
 
     /// <summary>The bytes of an argument, exactly as the user typed it.</summary>
-    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. An argument that contains U+FFFD is refused, because its bytes may differ from what the user
-    /// typed.</remarks>
-    public static byte[] Utf8Bytes(string what, string text) => text.Contains('\uFFFD')
-        ? throw new UsageException($"the {what} is not valid UTF-8")
-        : Encoding.UTF8.GetBytes(text);
+    /// <remarks>
+    /// The runtime replaces invalid UTF-8 with U+FFFD. An argument that contains U+FFFD is refused, because its bytes
+    /// may differ from what the user typed.
+    /// </remarks>
+    public static byte[] Utf8Bytes(string what, string text) =>
+        text.Contains('\uFFFD')
+            ? throw new UsageException($"the {what} is not valid UTF-8")
+            : Encoding.UTF8.GetBytes(text);
 
-    /// <summary>Opens standard output or a pipe that is named in place of a file. If it is standard output, results go to standard error from now on.</summary>
+    /// <summary>
+    /// Opens standard output or a pipe that is named in place of a file. If it is standard output, results go to
+    /// standard error from now on.
+    /// </summary>
     /// <inheritdoc cref="OutputPipe.OpenAsync"/>
     public async Task<OutputPipe?> OpenPipeAsync(string path, CancellationToken cancellationToken)
     {
@@ -193,7 +228,9 @@ internal sealed class Session : IDisposable
         return pipe;
     }
 
-    /// <summary>Writes text or JSON to standard output, unless that carries a file. Escapes control characters in text.</summary>
+    /// <summary>
+    /// Writes text or JSON to standard output, unless that carries a file. Escapes control characters in text.
+    /// </summary>
     public void Print(string text)
     {
         string safe = IsJson ? text : TerminalEscaper.Terminal(text);
@@ -210,10 +247,16 @@ internal sealed class Session : IDisposable
     /// <summary>Prints a paragraph, wrapped to the terminal's width.</summary>
     public void PrintWrapped(string text) => Print(TextFormat.Wrap(text, Io.WrapWidth) + "\n");
 
-    /// <summary>Writes a result to standard output: as a line of JSON with <c>-o json</c>, and otherwise as <paramref name="text"/>.</summary>
+    /// <summary>
+    /// Writes a result to standard output: as a line of JSON with <c>-o json</c>, and otherwise as
+    /// <paramref name="text"/>.
+    /// </summary>
     public void Print<T>(T result, JsonTypeInfo<T> type, string text) => Print(IsJson ? Json.Line(result, type) : text);
 
-    /// <summary>Returns a callback for the length of each block that is read. It reports the progress, and stops the work if the user interrupts it.</summary>
+    /// <summary>
+    /// Returns a callback for the length of each block that is read. It reports the progress, and stops the work if the
+    /// user interrupts it.
+    /// </summary>
     /// <param name="describe">Makes a note from the mebibytes so far.</param>
     public Action<int> ReadProgress(Func<long, string> describe, CancellationToken cancellationToken)
     {

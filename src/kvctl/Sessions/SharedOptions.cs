@@ -4,7 +4,8 @@ namespace RaftStore.Kvctl.Sessions;
 internal static class SharedOptions
 {
     /// <param name="what">What the command does, such as "List the keys".</param>
-    public static MomentOption At(string what) => new("--at", $"{what} as of this revision, age (10m) or time (2026-03-01T12:00:00Z).", "--revision");
+    public static MomentOption At(string what) =>
+        new("--at", $"{what} as of this revision, age (10m) or time (2026-03-01T12:00:00Z).", "--revision");
 
     public static NumberOption<long> Limit(string description) => new("--limit", description) { Min = 1 };
 

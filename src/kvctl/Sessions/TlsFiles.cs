@@ -15,16 +15,31 @@ internal static class TlsFiles
     /// <param name="key">The certificate's key.</param>
     /// <returns>Null if there are no files.</returns>
     /// <exception cref="UsageException">A file is missing or invalid.</exception>
-    public static SslClientAuthenticationOptions? Read(string caName, string? caFile, string? certificate = null, string? key = null)
+    public static SslClientAuthenticationOptions? Read(
+        string caName,
+        string? caFile,
+        string? certificate = null,
+        string? key = null
+    )
     {
         if ((certificate is null) != (key is null))
         {
             throw new UsageException("--cert and --key must be given together");
         }
 
-        return PemFiles.Read(caFile, certificate, key, e => Error(caName, caFile!, e), e => Error("--cert", certificate!, e));
+        return PemFiles.Read(
+            caFile,
+            certificate,
+            key,
+            e => Error(caName, caFile!, e),
+            e => Error("--cert", certificate!, e)
+        );
     }
 
-    private static UsageException Error(string name, string path, Exception failure) => new(failure is CryptographicException
-        ? $"{name} '{path}' cannot be used: {failure.Message}" : $"{name} '{path}' cannot be read: {FileErrors.Of(path, failure)}");
+    private static UsageException Error(string name, string path, Exception failure) =>
+        new(
+            failure is CryptographicException
+                ? $"{name} '{path}' cannot be used: {failure.Message}"
+                : $"{name} '{path}' cannot be read: {FileErrors.Of(path, failure)}"
+        );
 }

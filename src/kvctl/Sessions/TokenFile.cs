@@ -3,7 +3,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>A file with a bearer token. A platform may renew it while a command runs, so the file is read for each use. Thread-safe.</summary>
+/// <summary>
+/// A file with a bearer token. A platform may renew it while a command runs, so the file is read for each use.
+/// Thread-safe.
+/// </summary>
 internal sealed class TokenFile
 {
     private readonly CommandIo _io;
@@ -15,7 +18,8 @@ internal sealed class TokenFile
     {
         _io = io;
         _token = Load(path);
-        bool isStream = StandardStreams.IsInput(path) || FileSystems.IsSpecialFile(path) || Inode.At(path) is { IsPipe: true };
+        bool isStream =
+            StandardStreams.IsInput(path) || FileSystems.IsSpecialFile(path) || Inode.At(path) is { IsPipe: true };
         RenewablePath = isStream ? null : path;
     }
 
@@ -44,8 +48,12 @@ internal sealed class TokenFile
     {
         try
         {
-            using StreamReader reader = StandardStreams.IsInput(path) ? new StreamReader(_io.Input, leaveOpen: true) : File.OpenText(path);
-            return reader.ReadToEnd().Trim() is { Length: > 0 } token ? token : throw new UsageException($"--token-file: {path} is empty");
+            using StreamReader reader = StandardStreams.IsInput(path)
+                ? new StreamReader(_io.Input, leaveOpen: true)
+                : File.OpenText(path);
+            return reader.ReadToEnd().Trim() is { Length: > 0 } token
+                ? token
+                : throw new UsageException($"--token-file: {path} is empty");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -25,7 +25,9 @@ internal sealed class YesOption : Option<bool>
         if (answer is null)
         {
             session.Io.Error.WriteLine();
-            throw new UsageException("there was no answer, so nothing was changed. Add --yes to go ahead without asking");
+            throw new UsageException(
+                "there was no answer, so nothing was changed. Add --yes to go ahead without asking"
+            );
         }
 
         if (answer.Trim().ToUpperInvariant() is "Y" or "YES")
@@ -37,7 +39,9 @@ internal sealed class YesOption : Option<bool>
         return false;
     }
 
-    /// <summary>Says that a command destroys history, and asks only on a terminal, so that scheduled jobs keep running.</summary>
+    /// <summary>
+    /// Says that a command destroys history, and asks only on a terminal, so that scheduled jobs keep running.
+    /// </summary>
     /// <param name="loss">What is destroyed, such as "the history before revision 7".</param>
     /// <inheritdoc cref="ConfirmAsync"/>
     public async Task<bool> ConfirmHistoryLossAsync(Session session, string loss, CancellationToken cancellationToken)
@@ -45,7 +49,9 @@ internal sealed class YesOption : Option<bool>
         // With -o json, scripts read errors from standard error as JSON.
         if (!session.IsJson || session.Io.IsInputTerminal)
         {
-            session.Note($"this deletes {loss} for good. You cannot read or undo those changes afterwards, except from a backup");
+            session.Note(
+                $"this deletes {loss} for good. You cannot read or undo those changes afterwards, except from a backup"
+            );
         }
 
         return !session.Io.IsInputTerminal || await ConfirmAsync(session, "Delete that history?", cancellationToken);

@@ -4,7 +4,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary>Unpacks a zip or gzip file into a <see cref="TemporaryFile"/>. A snapshot's pages are not read in order, so it cannot be streamed.</summary>
+/// <summary>
+/// Unpacks a zip or gzip file into a <see cref="TemporaryFile"/>. A snapshot's pages are not read in order, so it
+/// cannot be streamed.
+/// </summary>
 internal static class CompressedFile
 {
     /// <summary>Unpacks a file.</summary>
@@ -14,7 +17,12 @@ internal static class CompressedFile
     /// <exception cref="DataDirectoryException">The file is damaged, or does not hold exactly one file.</exception>
     /// <exception cref="StorageIoException">The file cannot be opened, or the temporary directory is full.</exception>
     /// <exception cref="IOException">The temporary file cannot be created.</exception>
-    public static FileStream? Unpack(IFileSystem files, string path, Func<FileStream> createTemporary, Action<int> progress)
+    public static FileStream? Unpack(
+        IFileSystem files,
+        string path,
+        Func<FileStream> createTemporary,
+        Action<int> progress
+    )
     {
         byte[] piece = new byte[64 << 10];
         using (IFile head = files.Open(path, FileOpenMode.Read))
@@ -34,7 +42,9 @@ internal static class CompressedFile
         try
         {
             using ZipArchive? zip = isZip ? new ZipArchive(source, ZipArchiveMode.Read, leaveOpen: true) : null;
-            using Stream content = zip is null ? new GZipStream(source, CompressionMode.Decompress, leaveOpen: true) : OpenOnlyFile(zip);
+            using Stream content = zip is null
+                ? new GZipStream(source, CompressionMode.Decompress, leaveOpen: true)
+                : OpenOnlyFile(zip);
             using IFile target = files.Open(TemporaryFile.PathOf(unpacked), FileOpenMode.ReadWrite);
             for (int count; (count = content.Read(piece)) > 0; progress(count))
             {
@@ -44,9 +54,14 @@ internal static class CompressedFile
             unfinished = null;
             return unpacked;
         }
-        catch (Exception damaged) when (damaged is InvalidDataException or IOException or NotSupportedException or ArgumentException)
+        catch (Exception damaged)
+            when (damaged is InvalidDataException or IOException or NotSupportedException or ArgumentException)
         {
-            throw new DataDirectoryException(path, source.Position, $"the compressed file cannot be unpacked. {damaged.Message}");
+            throw new DataDirectoryException(
+                path,
+                source.Position,
+                $"the compressed file cannot be unpacked. {damaged.Message}"
+            );
         }
         finally
         {
@@ -54,6 +69,8 @@ internal static class CompressedFile
         }
     }
 
-    private static Stream OpenOnlyFile(ZipArchive zip) => zip.Entries.Where(entry => entry.Name.Length > 0).ToArray() is [var only]
-        ? only.Open() : throw new InvalidDataException("It must hold exactly one file.");
+    private static Stream OpenOnlyFile(ZipArchive zip) =>
+        zip.Entries.Where(entry => entry.Name.Length > 0).ToArray() is [var only]
+            ? only.Open()
+            : throw new InvalidDataException("It must hold exactly one file.");
 }

@@ -22,7 +22,11 @@ internal sealed record DataKeyFile(string? Path, DataKeys Keys)
         }
     }
 
-    /// <summary>Creates a file for a copy of a snapshot. Who encrypts the data does not want that plaintext on a disk, so it then stays in memory.</summary>
+    /// <summary>
+    /// Creates a file for a copy of a snapshot. Who encrypts the data does not want that plaintext on a disk, so it
+    /// then stays in memory.
+    /// </summary>
     /// <inheritdoc cref="TemporaryFile.Create"/>
-    public FileStream CreateTemporary(string? destination) => Path is null ? TemporaryFile.Create(destination) : TemporaryFile.CreateInMemory();
+    public FileStream CreateTemporary(string? destination) =>
+        Path is null ? TemporaryFile.Create(destination) : TemporaryFile.CreateInMemory();
 }

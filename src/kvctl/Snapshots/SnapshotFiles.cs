@@ -26,55 +26,113 @@ internal sealed record RestoreTarget(string Data, string Name, string Peer, long
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
 {
-    private const string NoProtection = "authentication is off, and a snapshot holds no TLS settings, so the new cluster is open to everybody. If etcd "
+    private const string NoProtection =
+        "authentication is off, and a snapshot holds no TLS settings, so the new cluster is open to everybody. If etcd "
         + "required client certificates, start each node with --tls-cert, --tls-key, --tls-client-ca and --tls-client-auth required";
 
     /// <param name="skipsHash">True to accept a file of etcd without a matching SHA-256.</param>
-    public static Task<int> InspectAsync(Session session, string file, bool skipsHash, DataKeyFile keyFile, CancellationToken cancellationToken) =>
-        WithFileAsync(session, file, () => keyFile.CreateTemporary(destination: null), (files, path, progress) =>
-        {
-            EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress) : null;
-            if (etcd is { Origin: null })
+    public static Task<int> InspectAsync(
+        Session session,
+        string file,
+        bool skipsHash,
+        DataKeyFile keyFile,
+        CancellationToken cancellationToken
+    ) =>
+        WithFileAsync(
+            session,
+            file,
+            () => keyFile.CreateTemporary(destination: null),
+            (files, path, progress) =>
             {
-                session.Warn(etcd.Warnings);
-                session.Print(session.IsJson ? ToJson(file, etcd) : Text(etcd, skipsHash));
-                return ExitCode.Ok;
-            }
+                EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path)
+                    ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress)
+                    : null;
+                if (etcd is { Origin: null })
+                {
+                    session.Warn(etcd.Warnings);
+                    session.Print(session.IsJson ? ToJson(file, etcd) : Text(etcd, skipsHash));
+                    return ExitCode.Ok;
+                }
 
-            BackupFile backup = etcd?.Origin ?? Read(files, path, keyFile, reader => BackupFile.Check(reader, path, progress));
-            IEnumerable<string> losses = etcd is not null ? EtcdAuthBuckets.FindLosses(etcd.Auth) : [];
-            session.Warn(losses.Select(loss => $"if you restore etcd from this file: {loss}"));
-            session.Print(session.IsJson ? ToJson(file, backup) : Text(backup) + Verdict(skipsHash));
-            return ExitCode.Ok;
-        }, cancellationToken);
+                BackupFile backup = etcd?.Origin
+                    ?? Read(files, path, keyFile, reader => BackupFile.Check(reader, path, progress));
+                IEnumerable<string> losses = etcd is not null ? EtcdAuthBuckets.FindLosses(etcd.Auth) : [];
+                session.Warn(losses.Select(loss => $"if you restore etcd from this file: {loss}"));
+                session.Print(session.IsJson ? ToJson(file, backup) : Text(backup) + Verdict(skipsHash));
+                return ExitCode.Ok;
+            },
+            cancellationToken
+        );
 
     /// <inheritdoc cref="InspectAsync"/>
-    public static Task<int> RestoreAsync(Session session, string file, bool skipsHash, RestoreTarget target, CancellationToken cancellationToken)
+    public static Task<int> RestoreAsync(
+        Session session,
+        string file,
+        bool skipsHash,
+        RestoreTarget target,
+        CancellationToken cancellationToken
+    )
     {
         Check(target);
-        return WithFileAsync(session, file, () => target.KeyFile.CreateTemporary(target.Data), (files, path, progress) =>
-        {
-            EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress) : null;
-            BackupFile? backup = etcd is null ? Read(files, path, target.KeyFile, reader => BackupFile.Check(reader, path, progress)) : etcd.Origin;
-            using KvStore store = etcd?.Store ?? Read(files, path, target.KeyFile, reader => BackupFile.Load(reader, path, progress));
-            session.Warn(etcd is { Origin: null, Auth.IsEnabled: false } ? [.. etcd.Warnings, NoProtection] : etcd?.Warnings ?? []);
-            return CreateCluster(
-                session, target, backup?.Cluster ?? ClusterId.None, backup?.Metadata.LastIncluded ?? new EntryId(1, 1), store.Current.Revision, store);
-        }, cancellationToken);
+        return WithFileAsync(
+            session,
+            file,
+            () => target.KeyFile.CreateTemporary(target.Data),
+            (files, path, progress) =>
+            {
+                EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path)
+                    ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress)
+                    : null;
+                BackupFile? backup = etcd is null
+                    ? Read(files, path, target.KeyFile, reader => BackupFile.Check(reader, path, progress))
+                    : etcd.Origin;
+                using KvStore store = etcd?.Store
+                    ?? Read(files, path, target.KeyFile, reader => BackupFile.Load(reader, path, progress));
+                session.Warn(
+                    etcd is { Origin: null, Auth.IsEnabled: false }
+                        ? [.. etcd.Warnings, NoProtection]
+                        : etcd?.Warnings ?? []
+                );
+                return CreateCluster(
+                    session,
+                    target,
+                    backup?.Cluster ?? ClusterId.None,
+                    backup?.Metadata.LastIncluded ?? new EntryId(1, 1),
+                    store.Current.Revision,
+                    store
+                );
+            },
+            cancellationToken
+        );
     }
 
     /// <summary>Writes the data directory of a new cluster, and prints how to start it.</summary>
     /// <param name="from">The id of the source cluster; <see cref="ClusterId.None"/> for etcd.</param>
     /// <param name="last">The source cluster's last known entry.</param>
-    /// <param name="lastRevision">The source cluster's last known revision. The source cluster may have reached a higher revision than the restored
-    /// store.</param>
+    /// <param name="lastRevision">
+    /// The source cluster's last known revision. The source cluster may have reached a higher revision than the
+    /// restored store.
+    /// </param>
     /// <param name="store">The restored state. The caller must not use the store after this call.</param>
-    public static int CreateCluster(Session session, RestoreTarget target, ClusterId from, EntryId last, long lastRevision, KvStore store)
+    public static int CreateCluster(
+        Session session,
+        RestoreTarget target,
+        ClusterId from,
+        EntryId last,
+        long lastRevision,
+        KvStore store
+    )
     {
         KvView restored = store.Current;
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        RestoredCluster plan = RestoredCluster.Create(from, target.Name, target.Peer, (last.Index, lastRevision), nowMs, target.Bump)
-            ?? throw new UsageException($"{RevisionBump.TooHigh} Give a smaller --bump-revision");
+        RestoredCluster plan = RestoredCluster.Create(
+            from,
+            target.Name,
+            target.Peer,
+            (last.Index, lastRevision),
+            nowMs,
+            target.Bump
+        ) ?? throw new UsageException($"{RevisionBump.TooHigh} Give a smaller --bump-revision");
         try
         {
             plan.Write(LocalDisk.Open(), target.Data, store, last.Term, keys: target.KeyFile.Keys);
@@ -94,31 +152,61 @@ internal static class SnapshotFiles
     }
 
     /// <summary>Describes a snapshot as one line of JSON.</summary>
-    public static string ToJson(string file, BackupFile backup) => Json.Line(
-        new(file, backup.Cluster.ToString(), backup.Metadata.LastIncluded.Index, backup.Metadata.LastIncluded.Term,
-            backup.Facts.Revision, backup.Facts.CompactedRevision, backup.Facts.Keys, backup.Facts.Versions,
-            Bytes: backup.Facts.StoredBytes, FileBytes: backup.Metadata.LengthBytes, backup.Facts.StateHash,
-            backup.Metadata.Configuration.Members.Select(member => new MemberInfo(
-                member.Id.ToString(), member.Name, backup.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter", member.PeerAddress))),
-        SnapshotJson.Default.SnapshotOutput);
+    public static string ToJson(string file, BackupFile backup) =>
+        Json.Line(
+            new(
+                file,
+                backup.Cluster.ToString(),
+                backup.Metadata.LastIncluded.Index,
+                backup.Metadata.LastIncluded.Term,
+                backup.Facts.Revision,
+                backup.Facts.CompactedRevision,
+                backup.Facts.Keys,
+                backup.Facts.Versions,
+                Bytes: backup.Facts.StoredBytes,
+                FileBytes: backup.Metadata.LengthBytes,
+                backup.Facts.StateHash,
+                backup.Metadata.Configuration.Members.Select(member => new MemberInfo(
+                    member.Id.ToString(),
+                    member.Name,
+                    backup.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter",
+                    member.PeerAddress
+                ))
+            ),
+            SnapshotJson.Default.SnapshotOutput
+        );
 
     private static T Read<T>(IFileSystem files, string path, DataKeyFile keyFile, Func<SnapshotFileReader, T> read)
     {
-        using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(EncryptedFile.Open(files.Open(path, FileOpenMode.Read), path, keyFile.Keys), path);
+        using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(
+            EncryptedFile.Open(files.Open(path, FileOpenMode.Read), path, keyFile.Keys),
+            path
+        );
         return read(reader);
     }
 
-    /// <summary>Passes the file's path to <c>run</c>, or that of a copy that can be read in any order, and turns errors into exit codes.</summary>
+    /// <summary>
+    /// Passes the file's path to <c>run</c>, or that of a copy that can be read in any order, and turns errors into
+    /// exit codes.
+    /// </summary>
     /// <param name="createTemporary">Creates the file for a copy.</param>
     private static async Task<int> WithFileAsync(
-        Session session, string file, Func<FileStream> createTemporary, Func<IFileSystem, string, Action<int>, int> run, CancellationToken cancellationToken)
+        Session session,
+        string file,
+        Func<FileStream> createTemporary,
+        Func<IFileSystem, string, Action<int>, int> run,
+        CancellationToken cancellationToken
+    )
     {
         await using FileStream? copy = await CopyIfStreamAsync(session, file, createTemporary, cancellationToken);
         string path = copy is null ? file : TemporaryFile.PathOf(copy);
         try
         {
             IFileSystem files = LocalDisk.Open();
-            Action<int> progress = session.ReadProgress(read => $"checking and reading the snapshot: {read} MiB so far", cancellationToken);
+            Action<int> progress = session.ReadProgress(
+                read => $"checking and reading the snapshot: {read} MiB so far",
+                cancellationToken
+            );
             await using FileStream? unpacked = CompressedFile.Unpack(files, path, createTemporary, progress);
             return run(files, unpacked is null ? path : TemporaryFile.PathOf(unpacked), progress);
         }
@@ -129,7 +217,8 @@ internal static class SnapshotFiles
             session.Note($"{name}{(damaged.Path == path ? "" : " (unpacked)")}{offset}: {damaged.Finding}");
             return damaged.IsKeyMissing ? ExitCode.Usage : ExitCode.CheckFailed;
         }
-        catch (StorageIoException failure) when (failure.Path == file && (failure.Operation == "open" || Directory.Exists(file)))
+        catch (StorageIoException failure)
+            when (failure.Path == file && (failure.Operation == "open" || Directory.Exists(file)))
         {
             throw new UsageException($"'{file}' cannot be read: {FileErrors.Of(file, failure)}");
         }
@@ -143,12 +232,18 @@ internal static class SnapshotFiles
     /// <summary>Copies standard input or a pipe to a temporary file; null for any other file.</summary>
     /// <exception cref="UsageException">The input is a terminal or a device, or cannot be copied.</exception>
     private static async Task<FileStream?> CopyIfStreamAsync(
-        Session session, string file, Func<FileStream> createTemporary, CancellationToken cancellationToken)
+        Session session,
+        string file,
+        Func<FileStream> createTemporary,
+        CancellationToken cancellationToken
+    )
     {
         bool isStandardInput = StandardStreams.IsInput(file);
         if (isStandardInput && session.Io.IsInputTerminal)
         {
-            throw new UsageException("standard input is a terminal; redirect it, or name a file. With kubectl exec or docker exec, use -i without -t");
+            throw new UsageException(
+                "standard input is a terminal; redirect it, or name a file. With kubectl exec or docker exec, use -i without -t"
+            );
         }
 
         if (isStandardInput || Inode.At(file) is { IsPipe: true })
@@ -173,8 +268,12 @@ internal static class SnapshotFiles
         }
 
         int colon = target.Peer.LastIndexOf(':');
-        if (colon < 1 || !Digits.TryParse(target.Peer.AsSpan(colon + 1), out ushort port) || port == 0
-            || target.Peer.Contains('/'))
+        if (
+            colon < 1
+            || !Digits.TryParse(target.Peer.AsSpan(colon + 1), out ushort port)
+            || port == 0
+            || target.Peer.Contains('/')
+        )
         {
             throw new UsageException($"--peer '{target.Peer}' is not HOST:PORT");
         }
@@ -187,7 +286,8 @@ internal static class SnapshotFiles
 
     private static string Text(BackupFile backup)
     {
-        var text = new StringBuilder($"""
+        var text = new StringBuilder(
+            $"""
             cluster             {backup.Cluster}
             last entry          {backup.Metadata.LastIncluded.Index} of term {backup.Metadata.LastIncluded.Term}
             revision            {backup.Facts.Revision}
@@ -197,55 +297,81 @@ internal static class SnapshotFiles
             bytes               {backup.Facts.StoredBytes} of keys and values, {backup.Metadata.LengthBytes} of file
             state hash          {backup.Facts.StateHash}
 
-            """);
+            """
+        );
         foreach (Member member in backup.Metadata.Configuration.Members)
         {
             text.Append(
                 $"member              {member.Name} (id {member.Id}) at "
-                + $"{member.PeerAddress}{(backup.Metadata.Configuration.IsLearner(member.Id) ? ", learner" : "")}\n");
+                    + $"{member.PeerAddress}{(backup.Metadata.Configuration.IsLearner(member.Id) ? ", learner" : "")}\n"
+            );
         }
 
         return text.ToString();
     }
 
-    private static string Verdict(bool skipsHash) => skipsHash ? "the file's SHA-256 was not checked\n" : "every checksum matches\n";
+    private static string Verdict(bool skipsHash) =>
+        skipsHash ? "the file's SHA-256 was not checked\n" : "every checksum matches\n";
 
-    private static string Text(EtcdSnapshot etcd, bool skipsHash) => $"""
-        written by          etcd
-        revision            {etcd.Facts.Revision}
-        keys                {etcd.Facts.Keys}
-        bytes               {etcd.Facts.StoredBytes} of keys and values, without history
-        leases              {etcd.Leases}
-        users               {etcd.Auth.Accounts.Count()}
-        roles               {etcd.Auth.Roles.Count()}
-        authentication      {(etcd.Auth.IsEnabled ? "on" : "off")}
-        {Verdict(skipsHash)}
-        """;
+    private static string Text(EtcdSnapshot etcd, bool skipsHash) =>
+        $"""
+            written by          etcd
+            revision            {etcd.Facts.Revision}
+            keys                {etcd.Facts.Keys}
+            bytes               {etcd.Facts.StoredBytes} of keys and values, without history
+            leases              {etcd.Leases}
+            users               {etcd.Auth.Accounts.Count()}
+            roles               {etcd.Auth.Roles.Count()}
+            authentication      {(etcd.Auth.IsEnabled ? "on" : "off")}
+            {Verdict(skipsHash)}
+            """;
 
-    private static string ToJson(string file, EtcdSnapshot etcd) => Json.Line(
-        new(file, "etcd", etcd.Facts.Revision, etcd.Facts.Keys, etcd.Facts.StoredBytes, etcd.Leases, etcd.Auth.Accounts.Count(), etcd.Auth.Roles.Count(),
-            etcd.Auth.IsEnabled, etcd.Warnings),
-        SnapshotJson.Default.EtcdSnapshotOutput);
+    private static string ToJson(string file, EtcdSnapshot etcd) =>
+        Json.Line(
+            new(
+                file,
+                "etcd",
+                etcd.Facts.Revision,
+                etcd.Facts.Keys,
+                etcd.Facts.StoredBytes,
+                etcd.Leases,
+                etcd.Auth.Accounts.Count(),
+                etcd.Auth.Roles.Count(),
+                etcd.Auth.IsEnabled,
+                etcd.Warnings
+            ),
+            SnapshotJson.Default.EtcdSnapshotOutput
+        );
 
     private static string Origin(ClusterId from, KvView restored)
     {
         (string keys, AuthView auth) = (TextFormat.Count(restored.KeyCount, "key"), restored.Table<AuthView>());
-        return from != ClusterId.None ? $"cluster {from}: {keys}"
+        return from != ClusterId.None
+            ? $"cluster {from}: {keys}"
             : $"etcd: {keys}, {TextFormat.Count(restored.Table<LeasesView>().All.Count(), "lease")}, {TextFormat.Count(auth.Accounts.Count(), "user")}, "
                 + $"{TextFormat.Count(auth.Roles.Count(), "role")}; authentication is {(auth.IsEnabled ? "on" : "off")}";
     }
 
     private static string Restored(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) =>
         $"""
-        restored revision {restored.Revision} of {Origin(from, restored)}
-        new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
-        all earlier revisions are compacted
-        start it:  {plan.StartCommand(target.Data, target.KeyFile.Path)}
+            restored revision {restored.Revision} of {Origin(from, restored)}
+            new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
+            all earlier revisions are compacted
+            start it:  {plan.StartCommand(target.Data, target.KeyFile.Path)}
 
-        """;
+            """;
 
-    private static string ToJson(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) => Json.Line(
-        new(plan.Cluster.ToString(), plan.Name, target.Data, plan.Revision, from == ClusterId.None ? null : from.ToString(), restored.Revision,
-            restored.KeyCount),
-        SnapshotJson.Default.RestoreOutput);
+    private static string ToJson(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) =>
+        Json.Line(
+            new(
+                plan.Cluster.ToString(),
+                plan.Name,
+                target.Data,
+                plan.Revision,
+                from == ClusterId.None ? null : from.ToString(),
+                restored.Revision,
+                restored.KeyCount
+            ),
+            SnapshotJson.Default.RestoreOutput
+        );
 }

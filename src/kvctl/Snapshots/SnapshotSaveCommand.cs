@@ -29,7 +29,9 @@ internal static class SnapshotSaveCommand
         catch (DataDirectoryException damaged)
         {
             string consequence = pipe is null ? "was discarded" : $"what was written to {pipe.Name} cannot be restored";
-            session.Note($"the snapshot arrived damaged, and {consequence}: offset {damaged.OffsetBytes}: {damaged.Finding}");
+            session.Note(
+                $"the snapshot arrived damaged, and {consequence}: offset {damaged.OffsetBytes}: {damaged.Finding}"
+            );
             return ExitCode.CheckFailed;
         }
         catch (Exception failure) when (failure is StorageIoException or IOException)
@@ -39,15 +41,30 @@ internal static class SnapshotSaveCommand
         }
     }
 
-    /// <summary>Passes the snapshot on as it arrives. That needs no disk and little memory, so it also works in a node's own container.</summary>
-    private static async Task StreamAsync(Session session, string file, OutputPipe pipe, CancellationToken cancellationToken)
+    /// <summary>
+    /// Passes the snapshot on as it arrives. That needs no disk and little memory, so it also works in a node's own
+    /// container.
+    /// </summary>
+    private static async Task StreamAsync(
+        Session session,
+        string file,
+        OutputPipe pipe,
+        CancellationToken cancellationToken
+    )
     {
         await using CheckedSnapshotStream target = new(pipe, pipe.Name);
         SnapshotResult received = await session.Client.Maintenance.SnapshotAsync(
-            target, session.Consistency, new DownloadProgress(session, written: null), cancellationToken);
+            target,
+            session.Consistency,
+            new DownloadProgress(session, written: null),
+            cancellationToken
+        );
         await target.CompleteAsync(cancellationToken);
-        session.Print(new(file, received.Revision, received.LengthBytes), SnapshotJson.Default.StreamedSnapshotOutput,
-            $"saved revision {received.Revision} to {pipe.Name}: {received.LengthBytes} bytes, checksum verified\n");
+        session.Print(
+            new(file, received.Revision, received.LengthBytes),
+            SnapshotJson.Default.StreamedSnapshotOutput,
+            $"saved revision {received.Revision} to {pipe.Name}: {received.LengthBytes} bytes, checksum verified\n"
+        );
     }
 
     /// <summary>Downloads to a temporary file, verifies and syncs it, then renames it.</summary>
@@ -61,21 +78,38 @@ internal static class SnapshotSaveCommand
         using IFile written = Create(files, file, temporary);
         try
         {
-            await using FileStream target = new(temporary, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
+            await using FileStream target = new(
+                temporary,
+                FileMode.Open,
+                FileAccess.Write,
+                FileShare.ReadWrite | FileShare.Delete
+            );
             SnapshotResult received = await session.Client.Maintenance.SnapshotAsync(
-                target, session.Consistency, new DownloadProgress(session, written), cancellationToken);
+                target,
+                session.Consistency,
+                new DownloadProgress(session, written),
+                cancellationToken
+            );
             await target.FlushAsync(cancellationToken);
             BackupFile backup = BackupFile.Check(files, temporary);
             if (backup.Facts.Revision != received.Revision)
             {
-                throw new DataDirectoryException(temporary, -1, $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}");
+                throw new DataDirectoryException(
+                    temporary,
+                    -1,
+                    $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}"
+                );
             }
 
             written.DataSync();
             files.Rename(temporary, path);
             files.SyncDirectory(Path.GetDirectoryName(path)!);
             string size = $"{TextFormat.Count(backup.Facts.Keys, "key")}, {backup.Metadata.LengthBytes} bytes";
-            session.Print(session.IsJson ? SnapshotFiles.ToJson(file, backup) : $"saved revision {received.Revision} to {file}: {size}, verified\n");
+            session.Print(
+                session.IsJson
+                    ? SnapshotFiles.ToJson(file, backup)
+                    : $"saved revision {received.Revision} to {file}: {size}, verified\n"
+            );
         }
         finally
         {
@@ -83,7 +117,9 @@ internal static class SnapshotSaveCommand
         }
     }
 
-    /// <summary>The file to replace. A symbolic link is resolved to its target, so that the link itself is preserved.</summary>
+    /// <summary>
+    /// The file to replace. A symbolic link is resolved to its target, so that the link itself is preserved.
+    /// </summary>
     private static string Find(string file)
     {
         if (Directory.Exists(file))
@@ -93,7 +129,9 @@ internal static class SnapshotSaveCommand
 
         if (FileSystems.IsSpecialFile(file))
         {
-            throw new UsageException($"'{file}' is a device or a socket; name a file, a pipe, or - for standard output");
+            throw new UsageException(
+                $"'{file}' is a device or a socket; name a file, a pipe, or - for standard output"
+            );
         }
 
         try
@@ -119,7 +157,10 @@ internal static class SnapshotSaveCommand
         }
     }
 
-    /// <summary>Prints progress, and syncs the file as it grows. Syncing the whole file at the end would stall any node that uses the same disk.</summary>
+    /// <summary>
+    /// Prints progress, and syncs the file as it grows. Syncing the whole file at the end would stall any node that
+    /// uses the same disk.
+    /// </summary>
     private sealed class DownloadProgress(Session session, IFile? written) : IProgress<long>
     {
         private const int MaxUnsyncedBytes = 2 << 20;

@@ -15,25 +15,33 @@ internal static class ChangeFormat
     /// <summary>True if a time is later than this machine's clock allows.</summary>
     public static bool IsInFuture(DateTimeOffset? time) => time > DateTimeOffset.UtcNow + ClockTolerance;
 
-    /// <summary>The cluster notices a wrong clock only once another clock follows it. Until then, a time in the future gives it away.</summary>
+    /// <summary>
+    /// The cluster notices a wrong clock only once another clock follows it. Until then, a time in the future gives it
+    /// away.
+    /// </summary>
     public static bool IsInDoubt(ChangeInfo? info) => info is not null && (info.IsTimeInDoubt || IsInFuture(info.Time));
 
     /// <summary>The time in UTC, with a question mark if it is in doubt.</summary>
-    public static string Time(ChangeInfo? info) => info is null ? Unknown : Moment.Format(info.Time) + (IsInDoubt(info) ? "?" : "");
+    public static string Time(ChangeInfo? info) =>
+        info is null ? Unknown : Moment.Format(info.Time) + (IsInDoubt(info) ? "?" : "");
 
     /// <summary>The author, escaped. A token is marked, because a user may have the same name.</summary>
     public static string Author(ChangeInfo? info) =>
         info is null ? Unknown : TerminalEscaper.Line(info.Author) + (info.AuthorKind == "token" ? " (token)" : "");
 
-    public static string Name(KeyChangeKind kind) => kind switch
-    {
-        KeyChangeKind.Put => "put",
-        KeyChangeKind.Expire => "expire",
-        _ => "delete",
-    };
+    public static string Name(KeyChangeKind kind) =>
+        kind switch
+        {
+            KeyChangeKind.Put => "put",
+            KeyChangeKind.Expire => "expire",
+            _ => "delete",
+        };
 }
 
-/// <summary>Explains the question marks in a list of changes, with one note for each run of revisions. Add the changes newest first.</summary>
+/// <summary>
+/// Explains the question marks in a list of changes, with one note for each run of revisions. Add the changes newest
+/// first.
+/// </summary>
 internal sealed class DoubtNotes(CommandIo io) : IDisposable
 {
     private (long First, long Last)? _run;
@@ -56,8 +64,10 @@ internal sealed class DoubtNotes(CommandIo io) : IDisposable
     {
         if (_run is var (first, last))
         {
-            io.Note($"{(first == last ? $"the time of revision {first} is" : $"the times of revisions {first} to {last} are")} in doubt: the leader's clock "
-                + "disagreed with a later leader's, or with this machine's. Choose by revision there, not by time");
+            io.Note(
+                $"{(first == last ? $"the time of revision {first} is" : $"the times of revisions {first} to {last} are")} in doubt: the leader's clock "
+                    + "disagreed with a later leader's, or with this machine's. Choose by revision there, not by time"
+            );
         }
 
         _run = null;

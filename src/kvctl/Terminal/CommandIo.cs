@@ -44,20 +44,23 @@ internal sealed record CommandIo
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Say("kvctl: " + TerminalEscaper.Terminal(line));
 
-    /// <summary>Writes a message to standard error without escaping. On a terminal, the message is word-wrapped.</summary>
+    /// <summary>
+    /// Writes a message to standard error without escaping. On a terminal, the message is word-wrapped.
+    /// </summary>
     public void Say(string text) => Error.WriteLine(ErrorWidth() is { } width ? TextFormat.Wrap(text, width) : text);
 
-    public static CommandIo OfProcess() => new()
-    {
-        Input = new InterruptibleInput(Console.OpenStandardInput()),
-        Output = StandardOutput.Open(),
-        Error = Console.Error,
-        IsOutputTerminal = !Console.IsOutputRedirected,
-        TerminalWidth = () => TerminalSize.Width(file: 1) ?? DefaultWidth,
-        ErrorWidth = () => TerminalSize.Width(file: 2),
-        ReadSecret = Console.IsInputRedirected ? null : PasswordPrompt.ReadLine,
-        Environment = System.Environment.GetEnvironmentVariable,
-    };
+    public static CommandIo OfProcess() =>
+        new()
+        {
+            Input = new InterruptibleInput(Console.OpenStandardInput()),
+            Output = StandardOutput.Open(),
+            Error = Console.Error,
+            IsOutputTerminal = !Console.IsOutputRedirected,
+            TerminalWidth = () => TerminalSize.Width(file: 1) ?? DefaultWidth,
+            ErrorWidth = () => TerminalSize.Width(file: 2),
+            ReadSecret = Console.IsInputRedirected ? null : PasswordPrompt.ReadLine,
+            Environment = System.Environment.GetEnvironmentVariable,
+        };
 }
 
 /// <summary>Reads a password from the terminal, without echo.</summary>

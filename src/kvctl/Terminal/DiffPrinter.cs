@@ -3,10 +3,16 @@ using DiffPlex.Renderer;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Prints two values of a key as a unified diff, with control characters escaped. A binary value or a very large change gets one line.</summary>
+/// <summary>
+/// Prints two values of a key as a unified diff, with control characters escaped. A binary value or a very large change
+/// gets one line.
+/// </summary>
 internal static class DiffPrinter
 {
-    /// <summary>The most lines from the first difference to the last, in both values together. In the worst case, the time grows with their square.</summary>
+    /// <summary>
+    /// The most lines from the first difference to the last, in both values together. In the worst case, the time grows
+    /// with their square.
+    /// </summary>
     private const int MaxChangedLines = 10_000;
 
     /// <summary>The longest diff of one key. Nobody reads more.</summary>
@@ -20,14 +26,17 @@ internal static class DiffPrinter
     public static void Print(CommandIo io, ReadOnlySpan<byte> key, byte[]? before, byte[]? after)
     {
         string name = TerminalEscaper.Line(key);
-        io.Write($"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}");
+        io.Write(
+            $"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}"
+        );
     }
 
     private static string Body(byte[]? before, byte[]? after)
     {
         bool isText = IsText(before) && IsText(after);
         string? hunks = isText && ChangedLines(before, after) <= MaxChangedLines ? Hunks(before, after) : null;
-        return hunks is { Length: > 0 and <= MaxCharacters } || (before is null or [] && after is null or []) ? hunks!
+        return hunks is { Length: > 0 and <= MaxCharacters } || (before is null or [] && after is null or [])
+            ? hunks!
             : $"{(!isText ? "Binary values" : hunks is "" ? "Values" : "Large values")} differ: {SizeOf(before)} before, {SizeOf(after)} after\n";
     }
 
@@ -50,14 +59,17 @@ internal static class DiffPrinter
 
     private static string Hunks(byte[]? before, byte[]? after)
     {
-        // Most values lack a final line break, so that is not marked. If only one value has it, it shows as an empty last line.
+        // Most values lack a final line break, so that is not marked. If only one value has it, it shows as an empty
+        // last line.
         int cut = before is null or [_, .., (byte)'\n'] && after is null or [_, .., (byte)'\n'] ? 1 : 0;
         string diff = UnidiffRenderer.GenerateUnidiff(TextOf(before), TextOf(after), ignoreWhitespace: false);
 
         // Drop the library's file names. It also numbers an empty side from 1, but the format requires 0.
         return diff.ReplaceLineEndings("\n").Split('\n', 4) is [_, _, var ranges, var rest]
-            ? $"{ranges.Replace("-1,0 ", "-0,0 ").Replace("+1,0 ", "+0,0 ")}\n{rest}" : "";
+            ? $"{ranges.Replace("-1,0 ", "-0,0 ").Replace("+1,0 ", "+0,0 ")}\n{rest}"
+            : "";
 
-        string TextOf(byte[]? value) => value is null ? "" : TerminalEscaper.Terminal(value.AsSpan(0, value.Length - cut));
+        string TextOf(byte[]? value) =>
+            value is null ? "" : TerminalEscaper.Terminal(value.AsSpan(0, value.Length - cut));
     }
 }

@@ -13,6 +13,8 @@ internal static class FileErrors
     public static string Of(string path, Exception failure) =>
         Directory.Exists(path) ? "it is a directory"
         : failure is UnauthorizedAccessException or StorageIoException { Errno: NoAccess } ? "permission denied"
-        : Path.GetDirectoryName(Path.GetFullPath(path)) is { } parent && !Directory.Exists(parent) ? $"there is no directory {parent}"
-        : File.Exists(path) || failure is StorageIoException { Errno: not NoEntry } ? failure.Message : "it does not exist";
+        : Path.GetDirectoryName(Path.GetFullPath(path)) is { } parent && !Directory.Exists(parent)
+            ? $"there is no directory {parent}"
+        : File.Exists(path) || failure is StorageIoException { Errno: not NoEntry } ? failure.Message
+        : "it does not exist";
 }

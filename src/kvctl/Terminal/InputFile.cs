@@ -12,7 +12,13 @@ internal static class InputFile
     /// <param name="what">The name for the file's content in error messages, such as <c>the value</c>.</param>
     /// <param name="option">The option or argument that names the file.</param>
     /// <exception cref="UsageException">The file cannot be read, or is too long.</exception>
-    public static async Task<byte[]> ReadAsync(string what, string option, string path, Stream standardInput, CancellationToken cancellationToken)
+    public static async Task<byte[]> ReadAsync(
+        string what,
+        string option,
+        string path,
+        Stream standardInput,
+        CancellationToken cancellationToken
+    )
     {
         if (StandardStreams.IsInput(path))
         {

@@ -2,7 +2,9 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Wraps standard input to make reads cancellable. The console's own stream does not support cancellation.</summary>
+/// <summary>
+/// Wraps standard input to make reads cancellable. The console's own stream does not support cancellation.
+/// </summary>
 internal sealed class InterruptibleInput(Stream input) : SequentialStream(FileAccess.Read)
 {
     public override int Read(Span<byte> buffer) => input.Read(buffer);

@@ -23,7 +23,9 @@ internal static class Json
         return Encoding.UTF8.GetString(buffer.WrittenSpan);
     }
 
-    /// <summary>A dynamic object inside a record. Unlike a dictionary, it allows mixed types and repeated names.</summary>
+    /// <summary>
+    /// A dynamic object inside a record. Unlike a dictionary, it allows mixed types and repeated names.
+    /// </summary>
     public static JsonElement Element(Action<Utf8JsonWriter> members) => JsonElement.Parse(Write(members));
 
     /// <summary>Serializes a record on one line, followed by a line break.</summary>

@@ -3,8 +3,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Standard output or a pipe, named in place of a file to write. Unlike with a listing, a reader that leaves early is an error: its copy is
-/// useless.</summary>
+/// <summary>
+/// Standard output or a pipe, named in place of a file to write. Unlike with a listing, a reader that leaves early is
+/// an error: its copy is useless.
+/// </summary>
 internal sealed class OutputPipe : SequentialStream
 {
     private readonly Stream _stream;
@@ -31,7 +33,9 @@ internal sealed class OutputPipe : SequentialStream
         {
             if (io.IsOutputTerminal)
             {
-                throw new UsageException("standard output is a terminal; redirect it, or name a file. With kubectl exec or docker exec, leave out -t");
+                throw new UsageException(
+                    "standard output is a terminal; redirect it, or name a file. With kubectl exec or docker exec, leave out -t"
+                );
             }
 
             return new OutputPipe(io.Output, "standard output", isStandardOutput: true);
@@ -45,7 +49,9 @@ internal sealed class OutputPipe : SequentialStream
         try
         {
             Task<FileStream> opening = Task.Run(
-                () => new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0), cancellationToken);
+                () => new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0),
+                cancellationToken
+            );
             FileStream pipe = await opening.WaitAsync(cancellationToken);
             return new OutputPipe(pipe, path, isStandardOutput: false);
         }
@@ -55,9 +61,14 @@ internal sealed class OutputPipe : SequentialStream
         }
     }
 
-    /// <summary>Writes. If this is cancelled, the write may still go on, so the caller must not use the buffer again.</summary>
+    /// <summary>
+    /// Writes. If this is cancelled, the write may still go on, so the caller must not use the buffer again.
+    /// </summary>
     /// <exception cref="OutputException">The write failed.</exception>
-    public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer,
+        CancellationToken cancellationToken = default
+    )
     {
         try
         {

@@ -1,6 +1,8 @@
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Limits how often a long command reports its progress. The first report is due after one period. Not thread-safe.</summary>
+/// <summary>
+/// Limits how often a long command reports its progress. The first report is due after one period. Not thread-safe.
+/// </summary>
 internal sealed class ProgressTimer
 {
     private const int PeriodMs = 2000;

@@ -2,14 +2,22 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Opens a file, a pipe or standard input so that it can be read twice. An import or a restore checks all of its input before it writes.</summary>
+/// <summary>
+/// Opens a file, a pipe or standard input so that it can be read twice. An import or a restore checks all of its input
+/// before it writes.
+/// </summary>
 internal static class SeekableInput
 {
     /// <summary>Opens a file, or copies a stream to a <see cref="TemporaryFile"/>.</summary>
     /// <param name="path">The file, or <c>-</c> for standard input.</param>
     /// <param name="createTemporary">Creates the file for a copy.</param>
     /// <exception cref="UsageException">The file cannot be read, or cannot be copied.</exception>
-    public static async Task<FileStream> OpenAsync(string path, Stream standardInput, Func<FileStream> createTemporary, CancellationToken cancellationToken)
+    public static async Task<FileStream> OpenAsync(
+        string path,
+        Stream standardInput,
+        Func<FileStream> createTemporary,
+        CancellationToken cancellationToken
+    )
     {
         if (StandardStreams.IsInput(path))
         {
@@ -29,7 +37,11 @@ internal static class SeekableInput
         }
     }
 
-    private static async Task<FileStream> CopyAsync(Stream input, Func<FileStream> createTemporary, CancellationToken cancellationToken)
+    private static async Task<FileStream> CopyAsync(
+        Stream input,
+        Func<FileStream> createTemporary,
+        CancellationToken cancellationToken
+    )
     {
         FileStream? unfinished = null;
         try
@@ -43,7 +55,9 @@ internal static class SeekableInput
         }
         catch (IOException e)
         {
-            throw new UsageException($"the input cannot be copied to be checked: {e.Message.TrimEnd('.')}. Give a FILE, or set TMPDIR");
+            throw new UsageException(
+                $"the input cannot be copied to be checked: {e.Message.TrimEnd('.')}. Give a FILE, or set TMPDIR"
+            );
         }
         finally
         {

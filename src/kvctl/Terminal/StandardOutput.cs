@@ -3,14 +3,19 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>The process's standard output. Unlike the console's stream, this stream reports a broken pipe, as in <c>kvctl watch … | head</c>.</summary>
+/// <summary>
+/// The process's standard output. Unlike the console's stream, this stream reports a broken pipe, as in
+/// <c>kvctl watch … | head</c>.
+/// </summary>
 internal sealed partial class StandardOutput() : SequentialStream(FileAccess.Write)
 {
     private const int File = 1;
     private const int Interrupted = 4;
     private const int TryAgain = 11;
 
-    /// <summary>Opens standard output. On systems other than Linux, returns the console's stream, which ignores a broken pipe.</summary>
+    /// <summary>
+    /// Opens standard output. On systems other than Linux, returns the console's stream, which ignores a broken pipe.
+    /// </summary>
     public static Stream Open() => OperatingSystem.IsLinux() ? new StandardOutput() : Console.OpenStandardOutput();
 
     /// <inheritdoc/>

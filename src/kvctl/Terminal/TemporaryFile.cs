@@ -2,19 +2,26 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Creates files for input that must be read more than once. The input may hold secrets. So only the owner can open such a file, and on Linux it has
-/// no name that could outlive the process.</summary>
+/// <summary>
+/// Creates files for input that must be read more than once. The input may hold secrets. So only the owner can open
+/// such a file, and on Linux it has no name that could outlive the process.
+/// </summary>
 internal static partial class TemporaryFile
 {
-    /// <summary>Creates a file in <c>TMPDIR</c>. A container may have no such directory that can be written. Then the file goes next to
-    /// <paramref name="destination"/>, or else into memory.</summary>
-    /// <param name="destination">A directory that the command will write anyway, and that need not exist yet; null if there is none.</param>
+    /// <summary>
+    /// Creates a file in <c>TMPDIR</c>. A container may have no such directory that can be written. Then the file goes
+    /// next to <paramref name="destination"/>, or else into memory.
+    /// </summary>
+    /// <param name="destination">
+    /// A directory that the command will write anyway, and that need not exist yet; null if there is none.
+    /// </param>
     /// <exception cref="IOException">There is no place for the file.</exception>
     public static FileStream Create(string? destination = null) =>
         TryCreateIn(Path.GetTempPath()) ?? TryCreateIn(NearestDirectory(destination)) ?? CreateInMemory();
 
     /// <summary>A path by which the file can be opened again, as long as it is open.</summary>
-    public static string PathOf(FileStream file) => OperatingSystem.IsLinux() ? $"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}" : file.Name;
+    public static string PathOf(FileStream file) =>
+        OperatingSystem.IsLinux() ? $"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}" : file.Name;
 
     /// <summary>Creates a file that counts as this process's memory.</summary>
     /// <exception cref="IOException">The system has no such files.</exception>

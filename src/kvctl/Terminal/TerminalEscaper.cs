@@ -2,7 +2,9 @@ using System.Buffers;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Makes bytes safe to print, so that a stored value cannot send control sequences to the user's terminal.</summary>
+/// <summary>
+/// Makes bytes safe to print, so that a stored value cannot send control sequences to the user's terminal.
+/// </summary>
 internal static class TerminalEscaper
 {
     /// <summary>For a terminal: keeps newlines and tabs, and escapes all other control characters.</summary>
@@ -11,8 +13,10 @@ internal static class TerminalEscaper
     /// <summary>Escapes text for a terminal. Escaping twice changes nothing.</summary>
     public static string Terminal(string text) => Write(Encoding.UTF8.GetBytes(text), keepsLines: true);
 
-    /// <summary>Escapes bytes for output with one item per line: every control character and the backslash are escaped, so that no two values look
-    /// alike.</summary>
+    /// <summary>
+    /// Escapes bytes for output with one item per line: every control character and the backslash are escaped, so that
+    /// no two values look alike.
+    /// </summary>
     public static string Line(ReadOnlySpan<byte> bytes) => Write(bytes, keepsLines: false);
 
     /// <summary>Escapes text for output with one item per line.</summary>
@@ -82,6 +86,13 @@ internal static class TerminalEscaper
 
     /// <summary>Control characters (C0, DEL, C1), and Unicode bidirectional formatting characters.</summary>
     private static bool IsUnsafe(Rune rune) =>
-        rune.Value < 0x20 || rune.Value is (>= 0x7F and <= 0x9F) or (>= 0x202A and <= 0x202E) or (>= 0x2066 and <= 0x2069)
-            or 0x200E or 0x200F or 0x2028 or 0x2029;
+        rune.Value < 0x20
+        || rune.Value
+            is (>= 0x7F and <= 0x9F)
+                or (>= 0x202A and <= 0x202E)
+                or (>= 0x2066 and <= 0x2069)
+                or 0x200E
+                or 0x200F
+                or 0x2028
+                or 0x2029;
 }

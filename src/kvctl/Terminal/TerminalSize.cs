@@ -1,6 +1,9 @@
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>The size of the terminal. On Linux, this class avoids <see cref="Console.WindowWidth"/>, which also switches the terminal's keypad mode.</summary>
+/// <summary>
+/// The size of the terminal. On Linux, this class avoids <see cref="Console.WindowWidth"/>, which also switches the
+/// terminal's keypad mode.
+/// </summary>
 internal static partial class TerminalSize
 {
     /// <summary>Linux's TIOCGWINSZ.</summary>

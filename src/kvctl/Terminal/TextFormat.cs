@@ -9,8 +9,10 @@ internal static class TextFormat
     public static string Count(long count, string noun) => $"{count} {noun}{(count == 1 ? "" : "s")}";
 
     /// <summary>Quotes an argument of a suggested command line, unless a shell would leave it alone.</summary>
-    public static string ShellWord(string text) => text.Length > 0 && text.All(character => char.IsAsciiLetterOrDigit(character) || "/._-:".Contains(character))
-        ? text : $"'{text.Replace("'", "'\\''")}'";
+    public static string ShellWord(string text) =>
+        text.Length > 0 && text.All(character => char.IsAsciiLetterOrDigit(character) || "/._-:".Contains(character))
+            ? text
+            : $"'{text.Replace("'", "'\\''")}'";
 
     /// <summary>Breaks lines so that they fit a width. A word that is longer than the width stays whole.</summary>
     public static string Wrap(string text, int width) => HelpWriter.Wrap(text, width);

@@ -3,7 +3,9 @@ namespace RaftStore.Daemon.CommandLine;
 /// <summary>Helps people who start this program with etcd's flags or environment variables.</summary>
 internal static class EtcdSettings
 {
-    /// <summary>For each of etcd's usual flags, the corresponding flag of this program, or a sentence if there is none.</summary>
+    /// <summary>
+    /// For each of etcd's usual flags, the corresponding flag of this program, or a sentence if there is none.
+    /// </summary>
     private static readonly Dictionary<string, string> Equivalents = new()
     {
         ["--name"] = "--name",
@@ -43,14 +45,24 @@ internal static class EtcdSettings
 
     /// <summary>Says that a flag is unknown, and what to use instead if it is one of etcd's.</summary>
     /// <param name="argument">The flag as it was given, with or without <c>=VALUE</c>.</param>
-    public static string Unknown(string argument) => Equivalents.GetValueOrDefault(argument.Split('=')[0]) switch
-    {
-        null => $"'{argument}' is not a setting. raftstore --help lists them.",
-        ['-', ..] flag => $"'{argument}' is not a setting; did you mean {flag}? docs/reference/etcd.md translates etcd's settings.",
-        string advice => $"'{argument}' is not a setting. {advice} docs/reference/etcd.md translates etcd's settings.",
-    };
+    public static string Unknown(string argument) =>
+        Equivalents.GetValueOrDefault(argument.Split('=')[0]) switch
+        {
+            null => $"'{argument}' is not a setting. raftstore --help lists them.",
+            ['-', ..] flag =>
+                $"'{argument}' is not a setting; did you mean {flag}? docs/reference/etcd.md translates etcd's settings.",
+            string advice =>
+                $"'{argument}' is not a setting. {advice} docs/reference/etcd.md translates etcd's settings.",
+        };
 
-    /// <summary>The names of etcd's variables that are set. Only known names count: Kubernetes also sets <c>ETCD_PORT</c> for a service.</summary>
+    /// <summary>
+    /// The names of etcd's variables that are set. Only known names count: Kubernetes also sets <c>ETCD_PORT</c> for a
+    /// service.
+    /// </summary>
     public static string[] VariablesIn(Func<string, string?> environment) =>
-        [.. Equivalents.Keys.Select(flag => "ETCD_" + flag[2..].Replace('-', '_').ToUpperInvariant()).Where(name => environment(name) is not null)];
+        [
+            .. Equivalents
+                .Keys.Select(flag => "ETCD_" + flag[2..].Replace('-', '_').ToUpperInvariant())
+                .Where(name => environment(name) is not null),
+        ];
 }

@@ -10,8 +10,10 @@ using CommandLineParser = RaftStore.Daemon.CommandLine.CommandLineParser;
 
 namespace RaftStore.Daemon.Recovery;
 
-/// <summary><c>raftstore recover</c>: creates a one-member cluster from a single data directory, after the old cluster has permanently lost its quorum. The
-/// directory's node must not be running.</summary>
+/// <summary>
+/// <c>raftstore recover</c>: creates a one-member cluster from a single data directory, after the old cluster has
+/// permanently lost its quorum. The directory's node must not be running.
+/// </summary>
 internal static class RecoverCommand
 {
     /// <summary>The command's name.</summary>
@@ -20,32 +22,56 @@ internal static class RecoverCommand
     /// <summary>Runs the command.</summary>
     /// <param name="arguments">The arguments that follow the command's name.</param>
     /// <exception cref="SettingsException">An argument is missing, unknown or malformed (exit code 2).</exception>
-    /// <exception cref="DataDirectoryException">The directory is damaged, in use, or not a data directory (exit code 3).</exception>
+    /// <exception cref="DataDirectoryException">
+    /// The directory is damaged, in use, or not a data directory (exit code 3).
+    /// </exception>
     /// <exception cref="StorageIoException">The disk is full or failed (exit code 4).</exception>
     public static void Run(IReadOnlyList<string> arguments, TextWriter output)
     {
-        var data = new Option<string>("--data") { Description = "The data directory of a surviving member. Required.", HelpName = "DIR" };
-        var keyFile = new Option<string>("--data-key-file") { Description = "The node's key file, if its data is encrypted.", HelpName = "FILE" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Show what the directory holds and what would be done, but change nothing." };
+        var data = new Option<string>("--data")
+        {
+            Description = "The data directory of a surviving member. Required.",
+            HelpName = "DIR",
+        };
+        var keyFile = new Option<string>("--data-key-file")
+        {
+            Description = "The node's key file, if its data is encrypted.",
+            HelpName = "FILE",
+        };
+        var dryRun = new Option<bool>("--dry-run")
+        {
+            Description = "Show what the directory holds and what would be done, but change nothing.",
+        };
         var bump = new Option<long?>("--bump-revision") { Description = RestoredCluster.BumpHelp, HelpName = "N" };
         var before = new Option<long?>("--before-entry")
         {
-            Description = "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node, or is damaged.",
+            Description =
+                "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node, or is damaged.",
             HelpName = "INDEX",
         };
         var useReplica = new Option<bool>("--from-read-replica")
         {
-            Description = "Accept the directory of a read replica, and make that node the only voter. For when no voter's directory has survived.",
+            Description =
+                "Accept the directory of a read replica, and make that node the only voter. For when no voter's directory has survived.",
         };
         RootCommand root = new(
             "Makes a new cluster with one member from a surviving data directory, after a cluster has lost a majority of its members for good, or cannot "
-            + "apply an entry. Stop the node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the "
-            + "highest term, or the highest index if the terms are equal. A damaged directory gives its last good state. The old data is kept in a "
-            + "subdirectory. Exit codes: 0 done, 2 bad argument, 3 data directory refused, 4 a write failed, 5 an entry cannot be applied.")
+                + "apply an entry. Stop the node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the "
+                + "highest term, or the highest index if the terms are equal. A damaged directory gives its last good state. The old data is kept in a "
+                + "subdirectory. Exit codes: 0 done, 2 bad argument, 3 data directory refused, 4 a write failed, 5 an entry cannot be applied."
+        )
         {
-            data, keyFile, dryRun, bump, before, useReplica,
+            data,
+            keyFile,
+            dryRun,
+            bump,
+            before,
+            useReplica,
         };
-        ParseResult parsed = root.Parse([.. arguments], new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
+        ParseResult parsed = root.Parse(
+            [.. arguments],
+            new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false }
+        );
         if (parsed.Errors.Count > 0)
         {
             throw new SettingsException($"{Name}: {Describe(parsed)}");
@@ -58,13 +84,22 @@ internal static class RecoverCommand
         }
 
         string path = parsed.GetValue(data) is { Length: > 0 } given
-            ? Path.GetFullPath(given) : throw new SettingsException($"{Name}: --data is missing: name the data directory to recover.");
+            ? Path.GetFullPath(given)
+            : throw new SettingsException($"{Name}: --data is missing: name the data directory to recover.");
         if (parsed.GetValue(bump) < 0 || parsed.GetValue(before) < 0)
         {
             throw new SettingsException($"{Name}: {NotANumber(parsed.GetValue(bump) < 0 ? bump : before)}");
         }
 
-        Recover(path, parsed.GetValue(keyFile), parsed.GetValue(bump), parsed.GetValue(before), parsed.GetValue(dryRun), parsed.GetValue(useReplica), output);
+        Recover(
+            path,
+            parsed.GetValue(keyFile),
+            parsed.GetValue(bump),
+            parsed.GetValue(before),
+            parsed.GetValue(dryRun),
+            parsed.GetValue(useReplica),
+            output
+        );
     }
 
     private static string NotANumber(Option option) => $"{option.Name} must be a whole number, 0 or more.";
@@ -79,10 +114,19 @@ internal static class RecoverCommand
         }
 
         ParseError error = parsed.Errors[0];
-        return CommandLineParser.DescribeValueCount(error) ?? (error.SymbolResult is OptionResult given ? NotANumber(given.Option) : error.Message);
+        return CommandLineParser.DescribeValueCount(error)
+            ?? (error.SymbolResult is OptionResult given ? NotANumber(given.Option) : error.Message);
     }
 
-    private static void Recover(string path, string? keyFile, long? bump, long? beforeIndex, bool isDryRun, bool acceptsReadReplica, TextWriter output)
+    private static void Recover(
+        string path,
+        string? keyFile,
+        long? bump,
+        long? beforeIndex,
+        bool isDryRun,
+        bool acceptsReadReplica,
+        TextWriter output
+    )
     {
         IFileSystem files = FileSystems.Default;
         if (!files.DirectoryExists(path))
@@ -94,8 +138,12 @@ internal static class RecoverCommand
         using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false, LoadKeys(keyFile, path));
         if (directory.Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
         {
-            throw new DataDirectoryException(path, -1, $"{replica.Name} is a read replica, and may be far behind the voters",
-                "Recover a voter's directory. If none has survived, add --from-read-replica");
+            throw new DataDirectoryException(
+                path,
+                -1,
+                $"{replica.Name} is a read replica, and may be far behind the voters",
+                "Recover a voter's directory. If none has survived, add --from-read-replica"
+            );
         }
 
         QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
@@ -105,20 +153,33 @@ internal static class RecoverCommand
         {
             throw new SettingsException(
                 $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
-                + $"Correct --before-entry, or leave it out. To go back before the snapshot, restore a backup.");
+                    + $"Correct --before-entry, or leave it out. To go back before the snapshot, restore a backup."
+            );
         }
 
-        string peer = (state.Members.Find(state.Identity.Node) ?? state.Identity.InitialMembers.Find(state.Identity.Node))?.PeerAddress
-            ?? throw new DataDirectoryException(path, -1,
+        string peer = (
+            state.Members.Find(state.Identity.Node) ?? state.Identity.InitialMembers.Find(state.Identity.Node)
+        )?.PeerAddress
+            ?? throw new DataDirectoryException(
+                path,
+                -1,
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
-                + $"member's directory");
+                    + $"member's directory"
+            );
 
-        // Count one revision for each entry that is skipped or lost. Recovery discards these entries, but the old cluster may have applied them.
+        // Count one revision for each entry that is skipped or lost. Recovery discards these entries, but the old
+        // cluster may have applied them.
         KvView view = state.Store.Current;
         (long, long) last = (lastKnownIndex, view.Revision + lastKnownIndex - view.AppliedIndex);
         long nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-        RestoredCluster plan = RestoredCluster.Create(state.Identity.Cluster, state.Identity.Name, peer, last, nowMs, bump)
-            ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
+        RestoredCluster plan = RestoredCluster.Create(
+            state.Identity.Cluster,
+            state.Identity.Name,
+            peer,
+            last,
+            nowMs,
+            bump
+        ) ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
         RecoveryReport.Write(output, path, state, plan);
         if (mayLoseEntries && beforeIndex is null)
         {
@@ -133,11 +194,13 @@ internal static class RecoverCommand
 
         output.Flush();
         state.Replace(files, directory, plan);
-        output.WriteLine($"""
+        output.WriteLine(
+            $"""
             Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {plan.Revision}.
             The old data is in {directory.ArchivePath(plan.Cluster)}: delete it when you no longer need it.
             Start it:  {plan.StartCommand(path, keyFile)}
-            """);
+            """
+        );
     }
 
     private static DataKeys LoadKeys(string? keyFile, string dataPath)
@@ -152,16 +215,24 @@ internal static class RecoverCommand
         }
     }
 
-    /// <summary>Says how to accept the loss of entries. A script that expects an intact directory must not give them up unasked.</summary>
+    /// <summary>
+    /// Says how to accept the loss of entries. A script that expects an intact directory must not give them up unasked.
+    /// </summary>
     /// <exception cref="DataDirectoryException">This is not a dry run.</exception>
     private static void Offer(string path, string? keyFile, long firstLostIndex, bool isDryRun, TextWriter output)
     {
         string keyFlag = keyFile is null ? "" : $" --data-key-file {keyFile}";
-        string advice = $"To accept this loss, run: raftstore {Name} --data {path}{keyFlag} --before-entry {firstLostIndex}";
+        string advice =
+            $"To accept this loss, run: raftstore {Name} --data {path}{keyFlag} --before-entry {firstLostIndex}";
         if (!isDryRun)
         {
             output.Flush();
-            throw new DataDirectoryException(path, -1, "nothing was changed, because the directory is damaged and entries may be lost", advice);
+            throw new DataDirectoryException(
+                path,
+                -1,
+                "nothing was changed, because the directory is damaged and entries may be lost",
+                advice
+            );
         }
 
         output.WriteLine(advice);

@@ -11,7 +11,8 @@ namespace RaftStore.Kv.Tests;
 /// <summary>Logs that once stopped a node or went past a permission.</summary>
 public sealed class ApplyRegressionTests
 {
-    private const long Ada = 3, Eve = 4;
+    private const long Ada = 3,
+        Eve = 4;
 
     private KvStore _store = new();
 
@@ -28,7 +29,18 @@ public sealed class ApplyRegressionTests
 
         byte[] read = RangeQueryCodec.Encode(new RangeQuery(KeyRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
         byte[] delete = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("q/a")), false);
-        KvResult result = Apply(Guards.Once("key", CommandGenerators.EncodeTransaction([], [[delete, .. Enumerable.Repeat(read, reads)]], [])));
+        KvResult result = Apply(
+            Guards.Once(
+                "key",
+                CommandGenerators.EncodeTransaction(
+                    [],
+                    [
+                        [delete, .. Enumerable.Repeat(read, reads)],
+                    ],
+                    []
+                )
+            )
+        );
 
         Assert.Equal((KvStatus.Done, 20L), (result.Status, _store.Current.KeyCount));
         Assert.InRange(result.EncodedBytes, 0, KvResult.MaxBytes);
@@ -51,7 +63,10 @@ public sealed class ApplyRegressionTests
         Apply(new GrantLeaseCommand(7, KvLease.MaxTtlMs, true).Encode());
         Apply(Guards.Once($"7.{long.MaxValue}", new RenewLeasesCommand([7]).Encode().Span));
 
-        KvResult late = new Step(Guards.Once("7.1", PutCommand.Encode("k"u8, "v"u8)).ToArray(), Idempotency.RememberedMs).ApplyTo(_store);
+        KvResult late = new Step(
+            Guards.Once("7.1", PutCommand.Encode("k"u8, "v"u8)).ToArray(),
+            Idempotency.RememberedMs
+        ).ApplyTo(_store);
 
         Assert.Equal(KvStatus.SessionExpired, late.Status);
     }
@@ -80,7 +95,12 @@ public sealed class ApplyRegressionTests
     {
         Apply(CommandGenerators.EnableAuth);
         byte[] put = new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, LeaseBinding.None).ToBytes();
-        Apply(CommandGenerators.Root, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "historyAge"), 0)]));
+        Apply(
+            CommandGenerators.Root,
+            SettingsCommand.Encode([
+                new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "historyAge"), 0),
+            ])
+        );
         int taken = 0;
         while (Apply(Eve, Guards.Once($"key-{taken}", put)).Status == KvStatus.Done)
         {
@@ -115,7 +135,15 @@ public sealed class ApplyRegressionTests
         long revision = Apply(PutCommand.Encode("k"u8, "v"u8)).Revision;
         byte[] keep = new PutCommand("k"u8, default) { KeepsValue = true }.ToBytes();
 
-        KvResult result = Apply(CommandGenerators.EncodeTransaction([], [[DeleteCommand.Encode("k"u8), keep]], []));
+        KvResult result = Apply(
+            CommandGenerators.EncodeTransaction(
+                [],
+                [
+                    [DeleteCommand.Encode("k"u8), keep],
+                ],
+                []
+            )
+        );
 
         Assert.Equal((KvStatus.KeyNotFound, revision), (result.Status, _store.Current.Revision));
     }
@@ -127,9 +155,15 @@ public sealed class ApplyRegressionTests
         LoginSession login = new(1, Ada, 0, 1000);
         Apply(AuthAccount.ClusterNumber, new LoginCommand(login, 1).Encode());
         Apply(AuthAccount.ClusterNumber, LoginCommand.Extend(login with { ExpiresMs = 2000 }).Encode());
-        Assert.Equal((true, 2000), (_store.Current.Table<LoginsView>().TryFind(1, out LoginSession found), found.ExpiresMs));
+        Assert.Equal(
+            (true, 2000),
+            (_store.Current.Table<LoginsView>().TryFind(1, out LoginSession found), found.ExpiresMs)
+        );
 
-        Apply(CommandGenerators.Root, new AuthChange(_store.Current.Table<AuthView>().Revision, IsEnabled: false).Encode());
+        Apply(
+            CommandGenerators.Root,
+            new AuthChange(_store.Current.Table<AuthView>().Revision, IsEnabled: false).Encode()
+        );
         Apply(AuthAccount.ClusterNumber, LoginCommand.Extend(login).Encode());
 
         Assert.False(_store.Current.Table<LoginsView>().TryFind(1, out _));

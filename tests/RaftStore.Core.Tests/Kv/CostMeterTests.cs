@@ -11,7 +11,14 @@ public sealed class CostMeterTests : IDisposable
 {
     private const int Keys = 10_000;
     private static readonly KeyRange All = KeyRange.Prefix(Bytes.Of("t/"));
-    private static readonly KvCompare EveryKey = new(All.Start, All, KvCompareTarget.Version, KvCompareOperator.Greater, 0, default);
+    private static readonly KvCompare EveryKey = new(
+        All.Start,
+        All,
+        KvCompareTarget.Version,
+        KvCompareOperator.Greater,
+        0,
+        default
+    );
     private readonly KvStore _store = new();
 
     public CostMeterTests() => Fill("t/");
@@ -43,13 +50,19 @@ public sealed class CostMeterTests : IDisposable
         _store.ApplyNext(PutCommand.Encode(Key(0), "new"u8));
         _store.ApplyNext(PutCommand.Encode(Key(9000), "new"u8));
         using KvStore restored = SnapshotBytes.Reload(_store);
-        Assert.True(restored.State.HasBacklog && restored.State.Versions.Index.Root.Versions < _store.State.Versions.Index.Root.Versions);
+        Assert.True(
+            restored.State.HasBacklog
+                && restored.State.Versions.Index.Root.Versions < _store.State.Versions.Index.Root.Versions
+        );
 
         byte[] command = CommandOf(kind, compacted);
         foreach (KvStore node in (KvStore[])[_store, restored])
         {
             SetLimit(node, cost - 1);
-            Assert.Equal(new KvResult(KvStatus.TooCostly, compacted + 2, cost - 1, 0, null) { Cost = cost - 1 }, node.ApplyNext(command));
+            Assert.Equal(
+                new KvResult(KvStatus.TooCostly, compacted + 2, cost - 1, 0, null) { Cost = cost - 1 },
+                node.ApplyNext(command)
+            );
             Assert.Equal(compacted + 2, node.Current.Revision);
 
             SetLimit(node, cost);
@@ -64,7 +77,9 @@ public sealed class CostMeterTests : IDisposable
     public void Comparisons_AboveTheLimit_StopThere_AndMayBeRetriedWithTheSameKey()
     {
         SetLimit(_store, 1000);
-        byte[] command = GuardedCommand.Encode(default, CommandOf("compare", 0), new WriteGuard("once", 0, null, 0)).ToArray();
+        byte[] command = GuardedCommand
+            .Encode(default, CommandOf("compare", 0), new WriteGuard("once", 0, null, 0))
+            .ToArray();
         long steps = _store.Steps;
 
         KvResult refused = _store.ApplyNext(command);
@@ -108,7 +123,11 @@ public sealed class CostMeterTests : IDisposable
 
         Assert.False(reader.Read(newer).TryCount(out _));
         Assert.Equal([0, 0], reader.Read(newer).Batches().Select(batch => batch.Count));
-        Assert.False(reader.Read(new KvTransaction([EveryKey with { Key = newer.Range.Start, Range = newer.Range }], new(), new())).TryFinish(out _));
+        Assert.False(
+            reader
+                .Read(new KvTransaction([EveryKey with { Key = newer.Range.Start, Range = newer.Range }], new(), new()))
+                .TryFinish(out _)
+        );
     }
 
     [Theory]
@@ -123,7 +142,14 @@ public sealed class CostMeterTests : IDisposable
         List<DiffCursor?> cursors = [null];
         foreach (byte[] key in own)
         {
-            DiffPage page = new(reader, KeyRange.Prefix(Bytes.Of("u/")), (revision - 1, revision), maxKeys: 1, keysOnly: true, cursors[^1]);
+            DiffPage page = new(
+                reader,
+                KeyRange.Prefix(Bytes.Of("u/")),
+                (revision - 1, revision),
+                maxKeys: 1,
+                keysOnly: true,
+                cursors[^1]
+            );
             Assert.False(page.Step());
             Assert.Equal([key], page.Keys);
             cursors.Add(page.Next);
@@ -135,7 +161,8 @@ public sealed class CostMeterTests : IDisposable
 
     private static byte[] Key(int number, string prefix = "t/") => Bytes.Of($"{prefix}{number:D5}");
 
-    private static void SetLimit(KvStore store, long limit) => store.ApplyNext(SettingsCommand.Encode([new(KvSetting.Find("requestCostMax")!, limit)]));
+    private static void SetLimit(KvStore store, long limit) =>
+        store.ApplyNext(SettingsCommand.Encode([new(KvSetting.Find("requestCostMax")!, limit)]));
 
     private static byte[] CommandOf(string kind, long pastRevision)
     {
@@ -151,7 +178,11 @@ public sealed class CostMeterTests : IDisposable
         ReadOnlyMemory<byte> command = kind switch
         {
             "compare" => new KvTransaction([EveryKey, EveryKey, EveryKey], put, failure: ranges).Encode(),
-            "compare long values" => new KvTransaction([EveryKey with { Target = KvCompareTarget.Value, Value = new byte[3 << 10] }], put, new()).Encode(),
+            "compare long values" => new KvTransaction(
+                [EveryKey with { Target = KvCompareTarget.Value, Value = new byte[3 << 10] }],
+                put,
+                new()
+            ).Encode(),
             "delete" => DeleteRangeCommand.Encode(All),
             "read the past" => new KvTransaction([], past, new()).Encode(),
             "revert" => new RevertCommand(All.Start, pastRevision).Encode(),

@@ -8,7 +8,13 @@ namespace RaftStore.Kv.Tests;
 
 public sealed class KvStoreDeterminismTests
 {
-    private static readonly KvLimits BriefHistory = new() { HistoryAgeMs = 2_000, MinHistoryRevisions = 20, QuotaBytes = 2_000_000, HistoryPercent = 1 };
+    private static readonly KvLimits BriefHistory = new()
+    {
+        HistoryAgeMs = 2_000,
+        MinHistoryRevisions = 20,
+        QuotaBytes = 2_000_000,
+        HistoryPercent = 1,
+    };
 
     [Theory]
     [InlineData(1)]
@@ -17,7 +23,10 @@ public sealed class KvStoreDeterminismTests
     {
         KvView expected = Run(seed, _ => true).Current;
         Random random = new(seed);
-        foreach (Func<int, bool> publishes in (Func<int, bool>[])[_ => false, index => index % 64 == 0, _ => random.Next(10) == 0])
+        foreach (
+            Func<int, bool> publishes in (Func<int, bool>[])
+                [_ => false, index => index % 64 == 0, _ => random.Next(10) == 0]
+        )
         {
             KvView actual = Run(seed, publishes).Current;
             Assert.Equal(expected.Hash, actual.Hash);
@@ -40,7 +49,9 @@ public sealed class KvStoreDeterminismTests
             KvView actual = Run(seed: 3, _ => true).Current;
             Assert.Equal(expected.Hash, actual.Hash);
             Assert.Equal(expected.RecordedHashes, actual.RecordedHashes);
-            UnknownCommandException unknown = Assert.Throws<UnknownCommandException>(() => new KvStore().Apply(1, 0, [255, 1, 0, 0]));
+            UnknownCommandException unknown = Assert.Throws<UnknownCommandException>(() =>
+                new KvStore().Apply(1, 0, [255, 1, 0, 0])
+            );
             Assert.Equal("command kind 255 is not known to this version", unknown.Message);
         }
         finally
@@ -54,7 +65,8 @@ public sealed class KvStoreDeterminismTests
     [InlineData(4, "7d2ba83a82585c41514f1f010dc2e2df")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
-        // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.
+        // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds
+        // would disagree.
         KvView view = Run(seed: 4, _ => true, transactOneIn).Current;
         Assert.Equal(hash, view.Hash);
     }
@@ -65,7 +77,11 @@ public sealed class KvStoreDeterminismTests
         KvStore store = new();
         for (int index = 1; index <= 20_500; index++)
         {
-            store.Apply(index, index, index % 10 == 0 ? PutCommand.Encode(Bytes.Numbered("k", index % 500), "v"u8) : []);
+            store.Apply(
+                index,
+                index,
+                index % 10 == 0 ? PutCommand.Encode(Bytes.Numbered("k", index % 500), "v"u8) : []
+            );
             if (index == 1_000)
             {
                 Assert.Empty(store.RecordedHashes);
@@ -78,7 +94,10 @@ public sealed class KvStoreDeterminismTests
             }
         }
 
-        Assert.Equal(Enumerable.Range(5, 16).Select(thousands => thousands * 1_000L), store.RecordedHashes.Select(recorded => recorded.Index));
+        Assert.Equal(
+            Enumerable.Range(5, 16).Select(thousands => thousands * 1_000L),
+            store.RecordedHashes.Select(recorded => recorded.Index)
+        );
         Assert.All(store.RecordedHashes, recorded => Assert.Matches("^[0-9a-f]{32}$", recorded.Hash));
     }
 

@@ -6,26 +6,42 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
 
-/// <summary>Compares the store with the simplest possible one, over random commands with constant trimming of history.</summary>
+/// <summary>
+/// Compares the store with the simplest possible one, over random commands with constant trimming of history.
+/// </summary>
 public sealed class KvStoreModelTests
 {
-    public static TheoryData<int, long, int, long, long, KvStatus[]> Runs => new()
-    {
-        // seed, age of history in ms, percent of the quota for history, revisions kept at least, quota in bytes, what must have happened
-        { 1, 600_000, 25, 1_000, 8L << 30, [KvStatus.Done, KvStatus.ConditionFailed] },
-        { 2, 500, 25, 5, 2_000_000, [KvStatus.Done, KvStatus.ConditionFailed] },
-        { 3, 600_000, 50, 5, 8_000, [KvStatus.Done, KvStatus.ConditionFailed] },
-        { 4, 0, 0, 0, 1_000, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
-        { 5, 1_000, 50, 30, 12_000, [KvStatus.Done, KvStatus.ConditionFailed] },
-        { 6, 300, 100, 1, 1_500, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
-    };
+    public static TheoryData<int, long, int, long, long, KvStatus[]> Runs =>
+        new()
+        {
+            // seed, age of history in ms, percent of the quota for history, revisions kept at least, quota in bytes,
+            // what must have happened
+            { 1, 600_000, 25, 1_000, 8L << 30, [KvStatus.Done, KvStatus.ConditionFailed] },
+            { 2, 500, 25, 5, 2_000_000, [KvStatus.Done, KvStatus.ConditionFailed] },
+            { 3, 600_000, 50, 5, 8_000, [KvStatus.Done, KvStatus.ConditionFailed] },
+            { 4, 0, 0, 0, 1_000, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
+            { 5, 1_000, 50, 30, 12_000, [KvStatus.Done, KvStatus.ConditionFailed] },
+            { 6, 300, 100, 1, 1_500, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
+        };
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public void Store_RandomCommands_MatchesNaiveStore(int seed, long ageMs, int historyPercent, long minRevisions, long quotaBytes,
-        KvStatus[] mustHappen)
+    public void Store_RandomCommands_MatchesNaiveStore(
+        int seed,
+        long ageMs,
+        int historyPercent,
+        long minRevisions,
+        long quotaBytes,
+        KvStatus[] mustHappen
+    )
     {
-        KvLimits limits = new() { HistoryAgeMs = ageMs, HistoryPercent = historyPercent, MinHistoryRevisions = minRevisions, QuotaBytes = quotaBytes };
+        KvLimits limits = new()
+        {
+            HistoryAgeMs = ageMs,
+            HistoryPercent = historyPercent,
+            MinHistoryRevisions = minRevisions,
+            QuotaBytes = quotaBytes,
+        };
         RandomCommands commands = new(seed);
         SortedSet<KvStatus> happened = [];
         KvStore store = Run(limits, commands, (_, _, result) => happened.Add(result.Status));
@@ -43,8 +59,15 @@ public sealed class KvStoreModelTests
     [InlineData(15, 60, 39, 5)]
     public void Store_Compacted_MatchesNaiveStore(int seed, int compactOneIn, int maxPauseMs, int historyKiB)
     {
-        // While time stands still, a backlog lasts for many entries, so that later compactions and the policy interact with it.
-        KvLimits limits = new() { QuotaBytes = 100L * (historyKiB << 10), HistoryPercent = 1, HistoryAgeMs = 600_000, MinHistoryRevisions = 20 };
+        // While time stands still, a backlog lasts for many entries, so that later compactions and the policy interact
+        // with it.
+        KvLimits limits = new()
+        {
+            QuotaBytes = 100L * (historyKiB << 10),
+            HistoryPercent = 1,
+            HistoryAgeMs = 600_000,
+            MinHistoryRevisions = 20,
+        };
         RandomCommands commands = new(seed) { CompactOneIn = compactOneIn, MaxPauseMs = maxPauseMs };
         SortedSet<KvStatus> happened = [];
         int withBacklog = 0;
@@ -55,7 +78,10 @@ public sealed class KvStoreModelTests
             withBacklog += store.HasBacklog() ? 1 : 0;
         });
 
-        Assert.Equal([KvStatus.Done, KvStatus.ConditionFailed, KvStatus.AlreadyCompacted, KvStatus.FutureRevision], happened);
+        Assert.Equal(
+            [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.AlreadyCompacted, KvStatus.FutureRevision],
+            happened
+        );
         Assert.True(maxPauseMs > 0 || withBacklog > 50, $"there was a backlog at {withBacklog} entries only");
     }
 
@@ -65,7 +91,12 @@ public sealed class KvStoreModelTests
     [InlineData(23, 1, 8L << 30)]
     public void Store_RandomTransactions_MatchesNaiveStore(int seed, int transactOneIn, long quotaBytes)
     {
-        KvLimits limits = new() { HistoryAgeMs = 500, MinHistoryRevisions = 5, QuotaBytes = quotaBytes };
+        KvLimits limits = new()
+        {
+            HistoryAgeMs = 500,
+            MinHistoryRevisions = 5,
+            QuotaBytes = quotaBytes,
+        };
         RandomCommands commands = new(seed) { TransactOneIn = transactOneIn, CompactOneIn = 50 };
         HashSet<KvStatus> happened = [];
         int readItems = 0;
@@ -83,7 +114,11 @@ public sealed class KvStoreModelTests
     }
 
     /// <summary>Applies a thousand commands to a new store and to its model, and compares them.</summary>
-    private static KvStore Run(KvLimits limits, RandomCommands commands, Action<NaiveStore, KvStore, KvResult> afterEach)
+    private static KvStore Run(
+        KvLimits limits,
+        RandomCommands commands,
+        Action<NaiveStore, KvStore, KvResult> afterEach
+    )
     {
         NaiveStore naive = new(limits);
         KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
@@ -95,7 +130,9 @@ public sealed class KvStoreModelTests
             naive.BeginEntry(commands.ClusterTimeMs);
             KvResult result = store.Apply(index, commands.ClusterTimeMs, command);
             Assert.Equal(expected(naive), result.Status);
-            naive.EndEntry(naive.Revision == before ? 0 : naive.Retained().Count(version => version.ModRevision == naive.Revision));
+            naive.EndEntry(
+                naive.Revision == before ? 0 : naive.Retained().Count(version => version.ModRevision == naive.Revision)
+            );
             Assert.Equal(naive.Revision, result.Revision);
             afterEach(naive, store, result);
             if (index % 10 == 0)
@@ -113,24 +150,36 @@ public sealed class KvStoreModelTests
         return store;
     }
 
-    /// <summary>The items that the reads of a transaction returned. The item that a failed comparison saw does not count.</summary>
-    private static IEnumerable<string> ReadsOf(KvResult transaction) => transaction.Parts.SelectMany(
-        part => part is { Status: KvStatus.Done, Previous: { } item } ? [Bytes.Describe(item)] : ReadsOf(part));
+    /// <summary>
+    /// The items that the reads of a transaction returned. The item that a failed comparison saw does not count.
+    /// </summary>
+    private static IEnumerable<string> ReadsOf(KvResult transaction) =>
+        transaction.Parts.SelectMany(part =>
+            part is { Status: KvStatus.Done, Previous: { } item } ? [Bytes.Describe(item)] : ReadsOf(part)
+        );
 
     private static void CompareSums(NaiveStore naive, KvState state, KvView view)
     {
         Assert.Equal((naive.Revision, naive.CompactedRevision), (view.Revision, view.CompactedRevision));
         Assert.Equal((naive.DroppedRevision, naive.OwedTrims), (view.Summary.DroppedRevision, view.Summary.OwedTrims));
-        Assert.Equal((naive.KeyCount, naive.StoredBytes, naive.ClusterTimeMs), (view.KeyCount, view.StoredBytes, view.ClusterTimeMs));
+        Assert.Equal(
+            (naive.KeyCount, naive.StoredBytes, naive.ClusterTimeMs),
+            (view.KeyCount, view.StoredBytes, view.ClusterTimeMs)
+        );
         Assert.Equal(naive.Retained().Count(), state.Totals.Versions);
-        Assert.Equal(naive.Retained().DistinctBy(version => Convert.ToHexString(version.Key)).Count(), view.Summary.EntryCount);
+        Assert.Equal(
+            naive.Retained().DistinctBy(version => Convert.ToHexString(version.Key)).Count(),
+            view.Summary.EntryCount
+        );
 
-        // Writing a snapshot computes the hash again from the versions in memory, and loading it once more. No cluster has a share of 100 percent.
+        // Writing a snapshot computes the hash again from the versions in memory, and loading it once more. No cluster
+        // has a share of 100 percent.
         byte[] snapshot = SnapshotBytes.Write(view);
         Assert.True(view.Limits.HistoryPercent == 100 || view.Hash == SnapshotBytes.Load(snapshot).Current.Hash);
         Assert.Equal(
             naive.EventsAfter(view.WatchableRevision - 1).Select(version => version.Describe()),
-            view.ChangesAfter(view.WatchableRevision - 1).Select(Bytes.Describe));
+            view.ChangesAfter(view.WatchableRevision - 1).Select(Bytes.Describe)
+        );
         Assert.Equal(Math.Max(1, view.CompactedRevision), view.WatchableRevision);
         Assert.Equal(naive.HistoryBytes, state.HistoryBytes);
     }
@@ -142,8 +191,14 @@ public sealed class KvStoreModelTests
         {
             KeyRange range = commands.Range();
             string[] expected = [.. naive.List(range, revision).Select(version => version.Describe())];
-            Assert.Equal(expected, view.List(range, revision, int.MaxValue, reverse: false).Items.Select(Bytes.Describe));
-            Assert.Equal(expected.Reverse(), view.List(range, revision, int.MaxValue, reverse: true).Items.Select(Bytes.Describe));
+            Assert.Equal(
+                expected,
+                view.List(range, revision, int.MaxValue, reverse: false).Items.Select(Bytes.Describe)
+            );
+            Assert.Equal(
+                expected.Reverse(),
+                view.List(range, revision, int.MaxValue, reverse: true).Items.Select(Bytes.Describe)
+            );
             Assert.Equal(expected.Length, view.Count(range, revision));
             var page = view.List(range, revision, limit: 3, reverse: false);
             Assert.Equal(expected.Take(3), page.Items.Select(Bytes.Describe));
@@ -166,25 +221,38 @@ public sealed class KvStoreModelTests
     private static void CompareQueries(KvView view, RangeQuery query, int limit)
     {
         List<KvItem> all = view.List(query.Range, query.Revision, int.MaxValue, reverse: false).Items;
-        query = query with { Limit = limit, Created = new RevisionBounds(query.Revision / 4, 0), Modified = new RevisionBounds(0, query.Revision - 1) };
-        KvItem[] allowed = [.. all.Where(item => item.CreateRevision >= query.Revision / 4 && item.ModRevision < query.Revision)];
+        query = query with
+        {
+            Limit = limit,
+            Created = new RevisionBounds(query.Revision / 4, 0),
+            Modified = new RevisionBounds(0, query.Revision - 1),
+        };
+        KvItem[] allowed =
+        [
+            .. all.Where(item => item.CreateRevision >= query.Revision / 4 && item.ModRevision < query.Revision),
+        ];
         foreach (RangeSortOrder order in Enum.GetValues<RangeSortOrder>())
         {
-            IComparable Place(KvItem item) => order switch
-            {
-                RangeSortOrder.Key => 0,
-                RangeSortOrder.Version => item.Version,
-                RangeSortOrder.CreateRevision => item.CreateRevision,
-                RangeSortOrder.ModRevision => item.ModRevision,
-                _ => Convert.ToHexString(item.Value.Span),
-            };
+            IComparable Place(KvItem item) =>
+                order switch
+                {
+                    RangeSortOrder.Key => 0,
+                    RangeSortOrder.Version => item.Version,
+                    RangeSortOrder.CreateRevision => item.CreateRevision,
+                    RangeSortOrder.ModRevision => item.ModRevision,
+                    _ => Convert.ToHexString(item.Value.Span),
+                };
             KvItem[] rising = [.. allowed.OrderBy(Place)];
-            KvItem[] falling = order == RangeSortOrder.Key ? [.. allowed.Reverse()] : [.. allowed.OrderByDescending(Place)];
+            KvItem[] falling =
+                order == RangeSortOrder.Key ? [.. allowed.Reverse()] : [.. allowed.OrderByDescending(Place)];
             foreach ((bool isDescending, KvItem[] expected) in new[] { (false, rising), (true, falling) })
             {
                 var response = view.Query(query with { Order = order, IsDescending = isDescending });
 
-                Assert.Equal(expected.Take(limit == 0 ? int.MaxValue : limit).Select(Bytes.Describe), response.Items.Select(Bytes.Describe));
+                Assert.Equal(
+                    expected.Take(limit == 0 ? int.MaxValue : limit).Select(Bytes.Describe),
+                    response.Items.Select(Bytes.Describe)
+                );
                 Assert.Equal((all.Count, limit > 0 && expected.Length > limit), (response.Count, response.More));
             }
         }

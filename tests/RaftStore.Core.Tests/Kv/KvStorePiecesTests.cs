@@ -34,8 +34,10 @@ public sealed class KvStorePiecesTests
             }
 
             inSeveral += calls > 1 ? 1 : 0;
-            Assert.Equal((expected.Status, expected.Revision, expected.Version, expected.Deleted),
-                (result.Status, result.Revision, result.Version, result.Deleted));
+            Assert.Equal(
+                (expected.Status, expected.Revision, expected.Version, expected.Deleted),
+                (result.Status, result.Revision, result.Version, result.Deleted)
+            );
             whole.Publish();
             pieces.Publish();
             Assert.Equal(whole.Current.Hash, pieces.Current.Hash);

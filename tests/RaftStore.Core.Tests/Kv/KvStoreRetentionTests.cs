@@ -51,7 +51,14 @@ public sealed class KvStoreRetentionTests
     public void History_TooLarge_IsDroppedEarly()
     {
         const int ValueBytes = 1_000;
-        KvState state = new(new KvLimits { QuotaBytes = 40_000, HistoryPercent = 25, MinHistoryRevisions = 2 });
+        KvState state = new(
+            new KvLimits
+            {
+                QuotaBytes = 40_000,
+                HistoryPercent = 25,
+                MinHistoryRevisions = 2,
+            }
+        );
         KvStore store = new(state);
         for (int i = 0; i < 100; i++)
         {
@@ -204,12 +211,18 @@ public sealed class KvStoreRetentionTests
             string?[] expected = [null, null, "1", "2", null, "4", null];
             for (int revision = target; revision <= 6; revision++)
             {
-                Assert.Equal(expected[revision], view.TryGet("a"u8, revision, out KvItem item) ? Bytes.Text(item.Value) : null);
+                Assert.Equal(
+                    expected[revision],
+                    view.TryGet("a"u8, revision, out KvItem item) ? Bytes.Text(item.Value) : null
+                );
             }
 
             // Of key "a": its version at the target revision, unless it is a tombstone, and everything after it.
             int[] storedBytes = [0, 0, 2 + 2 + 1 + 2 + 1, 2 + 1 + 2 + 1, 2 + 1, 2 + 1, 0];
-            Assert.Equal((storedBytes[target], storedBytes[target] == 0 ? 0 : 1), (view.StoredBytes, view.Summary.EntryCount));
+            Assert.Equal(
+                (storedBytes[target], storedBytes[target] == 0 ? 0 : 1),
+                (view.StoredBytes, view.Summary.EntryCount)
+            );
         }
     }
 
@@ -242,5 +255,6 @@ public sealed class KvStoreRetentionTests
         }
     }
 
-    private static long EventCount(KvState state) => state.Versions.Events.End - state.Versions.FindEventAfter(ChangeId.EndOf(state.DroppedRevision));
+    private static long EventCount(KvState state) =>
+        state.Versions.Events.End - state.Versions.FindEventAfter(ChangeId.EndOf(state.DroppedRevision));
 }

@@ -92,7 +92,11 @@ public sealed class KvStoreSettingsTests
     }
 
     private KvResult Change(params (string Name, long Value)[] changes) =>
-        Apply(SettingsCommand.Encode([.. changes.Select(change => new KvSettingChange(KvSetting.Find(change.Name)!, change.Value))]));
+        Apply(
+            SettingsCommand.Encode([
+                .. changes.Select(change => new KvSettingChange(KvSetting.Find(change.Name)!, change.Value)),
+            ])
+        );
 
     private KvResult Apply(byte[] command) => _store.ApplyNext(command);
 }

@@ -6,11 +6,15 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
 
-/// <summary>No entry may hold up the entries after it. The limits are on events and allocated bytes, which do not depend on how busy the machine is; the
-/// longest calls are printed.</summary>
+/// <summary>
+/// No entry may hold up the entries after it. The limits are on events and allocated bytes, which do not depend on how
+/// busy the machine is; the longest calls are printed.
+/// </summary>
 public sealed class KvStoreStallTests(ITestOutputHelper output)
 {
-    /// <summary>Maximum allocation of a call: the largest growth step of any array, and a thousand new headers.</summary>
+    /// <summary>
+    /// Maximum allocation of a call: the largest growth step of any array, and a thousand new headers.
+    /// </summary>
     private const long MaxAllocatedBytes = 256 << 10;
 
     private long _longestTicks;
@@ -95,9 +99,14 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         store.ApplyNext(command, timeMs);
         long ticks = Stopwatch.GetTimestamp() - started;
         _longestTicks = Math.Max(_longestTicks, ticks);
-        _longestUncollectedTicks = GC.CollectionCount(0) == collections ? Math.Max(_longestUncollectedTicks, ticks) : _longestUncollectedTicks;
+        _longestUncollectedTicks =
+            GC.CollectionCount(0) == collections ? Math.Max(_longestUncollectedTicks, ticks) : _longestUncollectedTicks;
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, MaxAllocatedBytes);
-        Assert.InRange(events - state.Totals.Versions, -1, (KvState.TrimsPerMs * KvState.TrimWindowMs) + KvState.SpareTrims);
+        Assert.InRange(
+            events - state.Totals.Versions,
+            -1,
+            (KvState.TrimsPerMs * KvState.TrimWindowMs) + KvState.SpareTrims
+        );
     }
 
     private static double Ms(long ticks) => Stopwatch.GetElapsedTime(0, ticks).TotalMilliseconds;
@@ -107,7 +116,8 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         TimeSpan pauses = GC.GetTotalPauseDuration();
         output.WriteLine(
             $"{what}: the longest call took {Ms(_longestTicks):F2} ms, without a garbage collection in it {Ms(_longestUncollectedTicks):F2} ms; "
-            + $"collections paused {(pauses - _pausesBefore).TotalMilliseconds:F2} ms in all");
+                + $"collections paused {(pauses - _pausesBefore).TotalMilliseconds:F2} ms in all"
+        );
         _longestTicks = 0;
         _longestUncollectedTicks = 0;
         _pausesBefore = pauses;

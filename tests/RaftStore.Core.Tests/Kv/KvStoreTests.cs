@@ -13,7 +13,10 @@ public sealed class KvStoreTests
     public void Store_New_IsEmpty()
     {
         KvView view = _store.Current;
-        Assert.Equal((1, 0, 0, 0, 0), (view.Revision, view.CompactedRevision, view.AppliedIndex, view.KeyCount, view.StoredBytes));
+        Assert.Equal(
+            (1, 0, 0, 0, 0),
+            (view.Revision, view.CompactedRevision, view.AppliedIndex, view.KeyCount, view.StoredBytes)
+        );
         Assert.Empty(view.List(Bytes.Range("", null), 1, 10, reverse: false).Items);
         Assert.Empty(_store.RecordedHashes);
         Assert.Equal(KvLimits.Default, view.Limits);
@@ -41,8 +44,14 @@ public sealed class KvStoreTests
         Apply(PutCommand.Encode("a"u8, "1"u8));
         Assert.Equal(new KvResult(KvStatus.Done, 2, 0, 0, null), Apply([]));
         Assert.Equal(new KvResult(KvStatus.Done, 2, 0, 0, null), Apply(DeleteCommand.Encode("b"u8)));
-        Assert.Equal(new KvResult(KvStatus.Done, 2, 0, 0, null), Apply(DeleteRangeCommand.Encode(Bytes.Range("x", "z"))));
-        Assert.Equal(KvStatus.ConditionFailed, Apply(PutCommand.Encode("a"u8, "1"u8, new KvCondition(KvConditionKind.NotExists, 0))).Status);
+        Assert.Equal(
+            new KvResult(KvStatus.Done, 2, 0, 0, null),
+            Apply(DeleteRangeCommand.Encode(Bytes.Range("x", "z")))
+        );
+        Assert.Equal(
+            KvStatus.ConditionFailed,
+            Apply(PutCommand.Encode("a"u8, "1"u8, new KvCondition(KvConditionKind.NotExists, 0))).Status
+        );
         Assert.Equal((5, 2), (_store.Current.AppliedIndex, _store.Current.Revision));
     }
 
@@ -62,26 +71,35 @@ public sealed class KvStoreTests
         Assert.Equal(1, before.Revision);
     }
 
-    public static TheoryData<KvConditionKind, long, bool, bool> Conditions => new()
-    {
-        // kind, revision, holds on a key with mod revision 3, holds on a missing key
-        { KvConditionKind.None, 0, true, true },
-        { KvConditionKind.ModRevisionIs, 0, false, true },
-        { KvConditionKind.ModRevisionIs, 2, false, false },
-        { KvConditionKind.ModRevisionIs, 3, true, false },
-        { KvConditionKind.ModRevisionIs, 4, false, false },
-        { KvConditionKind.Exists, 0, true, false },
-        { KvConditionKind.NotExists, 0, false, true },
-    };
+    public static TheoryData<KvConditionKind, long, bool, bool> Conditions =>
+        new()
+        {
+            // kind, revision, holds on a key with mod revision 3, holds on a missing key
+            { KvConditionKind.None, 0, true, true },
+            { KvConditionKind.ModRevisionIs, 0, false, true },
+            { KvConditionKind.ModRevisionIs, 2, false, false },
+            { KvConditionKind.ModRevisionIs, 3, true, false },
+            { KvConditionKind.ModRevisionIs, 4, false, false },
+            { KvConditionKind.Exists, 0, true, false },
+            { KvConditionKind.NotExists, 0, false, true },
+        };
 
     [Theory]
     [MemberData(nameof(Conditions))]
-    public void Condition_Failed_ReturnsCurrentItem(KvConditionKind kind, long revision, bool holdsThere, bool holdsMissing)
+    public void Condition_Failed_ReturnsCurrentItem(
+        KvConditionKind kind,
+        long revision,
+        bool holdsThere,
+        bool holdsMissing
+    )
     {
         KvCondition condition = new(kind, revision);
         Apply(PutCommand.Encode("a"u8, "0"u8));
         Apply(PutCommand.Encode("a"u8, "1"u8));
-        foreach (byte[] command in (byte[][])[PutCommand.Encode("b"u8, "n"u8, condition), DeleteCommand.Encode("b"u8, condition)])
+        foreach (
+            byte[] command in (byte[][])
+                [PutCommand.Encode("b"u8, "n"u8, condition), DeleteCommand.Encode("b"u8, condition)]
+        )
         {
             // The missing key first, after undoing the previous put.
             KvResult missing = Apply(command);
@@ -94,7 +112,10 @@ public sealed class KvStoreTests
         KvResult put = Apply(PutCommand.Encode("a"u8, "n"u8, condition));
         Assert.Equal(holdsThere ? KvStatus.Done : KvStatus.ConditionFailed, put.Status);
         Assert.Equal(holdsThere ? null : "61= c2 m3 v2 l0", put.Previous is { } held ? Bytes.Describe(held) : null);
-        Assert.Equal(holdsThere ? null : "61= c2 m3 v2 l0", delete.Previous is { } shown ? Bytes.Describe(shown) : null);
+        Assert.Equal(
+            holdsThere ? null : "61= c2 m3 v2 l0",
+            delete.Previous is { } shown ? Bytes.Describe(shown) : null
+        );
         Assert.Equal(holdsThere ? "n" : "1", Value("a"));
     }
 
@@ -102,9 +123,15 @@ public sealed class KvStoreTests
     public void Previous_Requested_IsReturned()
     {
         Assert.Null(Apply(PutCommand.Encode("a"u8, "1"u8, default, wantsPrevious: true)).Previous);
-        Assert.Equal("61=31 c2 m2 v1 l0", Bytes.Describe(Apply(PutCommand.Encode("a"u8, "2"u8, default, wantsPrevious: true)).Previous!.Value));
+        Assert.Equal(
+            "61=31 c2 m2 v1 l0",
+            Bytes.Describe(Apply(PutCommand.Encode("a"u8, "2"u8, default, wantsPrevious: true)).Previous!.Value)
+        );
         Assert.Null(Apply(PutCommand.Encode("a"u8, "3"u8)).Previous);
-        Assert.Equal("61=33 c2 m4 v3 l0", Bytes.Describe(Apply(DeleteCommand.Encode("a"u8, default, wantsPrevious: true)).Previous!.Value));
+        Assert.Equal(
+            "61=33 c2 m4 v3 l0",
+            Bytes.Describe(Apply(DeleteCommand.Encode("a"u8, default, wantsPrevious: true)).Previous!.Value)
+        );
         Assert.Null(Apply(DeleteCommand.Encode("a"u8, default, wantsPrevious: true)).Previous);
         Assert.Null(Apply(PutCommand.Encode("a"u8, "4"u8, default, wantsPrevious: true)).Previous);
     }
@@ -117,22 +144,41 @@ public sealed class KvStoreTests
             Apply(PutCommand.Encode(Bytes.Of(key), "v"u8));
         }
 
-        Assert.Equal(new KvResult(KvStatus.Done, 6, 0, 2, null) { Cost = 2 }, Apply(DeleteRangeCommand.Encode(Bytes.Range("b", "d"))));
+        Assert.Equal(
+            new KvResult(KvStatus.Done, 6, 0, 2, null) { Cost = 2 },
+            Apply(DeleteRangeCommand.Encode(Bytes.Range("b", "d")))
+        );
         Assert.Equal(["a", "d"], Keys(6));
         Assert.Equal(["a", "b", "c", "d"], Keys(5));
-        Assert.Equal(new KvResult(KvStatus.Done, 7, 0, 2, null) { Cost = 2 }, Apply(DeleteRangeCommand.Encode(Bytes.Range("", null))));
+        Assert.Equal(
+            new KvResult(KvStatus.Done, 7, 0, 2, null) { Cost = 2 },
+            Apply(DeleteRangeCommand.Encode(Bytes.Range("", null)))
+        );
         Assert.Equal(0, _store.Current.KeyCount);
     }
 
     [Fact]
     public void Quota_Reached_AllowsOnlyDeletes()
     {
-        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100 + (2 * KvLimits.VersionOverheadBytes), HistoryAgeMs = 0, MinHistoryRevisions = 0 });
+        KvStore store = Bytes.Store(
+            new KvLimits
+            {
+                QuotaBytes = 100 + (2 * KvLimits.VersionOverheadBytes),
+                HistoryAgeMs = 0,
+                MinHistoryRevisions = 0,
+            }
+        );
         byte[] value = new byte[49];
         Assert.Equal(KvStatus.Done, store.Apply(1, 0, PutCommand.Encode("a"u8, value)).Status);
         Assert.Equal(KvStatus.Done, store.Apply(2, 0, PutCommand.Encode("b"u8, value)).Status);
-        Assert.Equal(new KvResult(KvStatus.QuotaReached, 3, 0, 0, null), store.Apply(3, 0, PutCommand.Encode("c"u8, [])));
-        Assert.Equal(KvStatus.ConditionFailed, store.Apply(4, 0, PutCommand.Encode("c"u8, [], new KvCondition(KvConditionKind.Exists, 0))).Status);
+        Assert.Equal(
+            new KvResult(KvStatus.QuotaReached, 3, 0, 0, null),
+            store.Apply(3, 0, PutCommand.Encode("c"u8, []))
+        );
+        Assert.Equal(
+            KvStatus.ConditionFailed,
+            store.Apply(4, 0, PutCommand.Encode("c"u8, [], new KvCondition(KvConditionKind.Exists, 0))).Status
+        );
         Assert.Equal(KvStatus.Done, store.Apply(5, 0, DeleteCommand.Encode("a"u8)).Status);
         store.Publish();
         Assert.Equal(50, store.Current.StoredBytes);
@@ -147,7 +193,10 @@ public sealed class KvStoreTests
     {
         KvStore store = Bytes.Store(new KvLimits { MaxKeyBytes = 3, MaxValueBytes = 5 });
         Assert.Equal(KvStatus.Done, store.Apply(1, 0, PutCommand.Encode("abc"u8, "12345"u8)).Status);
-        Assert.Equal(new KvResult(KvStatus.TooLarge, 2, 0, 0, null), store.Apply(2, 0, PutCommand.Encode("abcd"u8, [])));
+        Assert.Equal(
+            new KvResult(KvStatus.TooLarge, 2, 0, 0, null),
+            store.Apply(2, 0, PutCommand.Encode("abcd"u8, []))
+        );
         Assert.Equal(KvStatus.TooLarge, store.Apply(3, 0, PutCommand.Encode("abc"u8, "123456"u8)).Status);
         Assert.Equal(KvStatus.Done, store.Apply(4, 0, DeleteCommand.Encode("abcd"u8)).Status);
     }
@@ -167,7 +216,9 @@ public sealed class KvStoreTests
     {
         Apply(PutCommand.Encode("a"u8, "1"u8));
         string hash = _store.Current.Hash;
-        UnknownCommandException unknown = Assert.Throws<UnknownCommandException>(() => _store.Apply(2, 0, [200, 1, 0, 0]));
+        UnknownCommandException unknown = Assert.Throws<UnknownCommandException>(() =>
+            _store.Apply(2, 0, [200, 1, 0, 0])
+        );
         Assert.Contains("kind 200", unknown.Message);
         _store.Publish();
         Assert.Equal(hash, _store.Current.Hash);
@@ -213,18 +264,27 @@ public sealed class KvStoreTests
         Assert.Null(End([]));
         Assert.Equal("0001", End([0, 0]));
 
-        static string? End(ReadOnlySpan<byte> prefix) => KeyRange.Prefix(prefix.ToArray()).End is { } end ? Convert.ToHexString(end.Span) : null;
+        static string? End(ReadOnlySpan<byte> prefix) =>
+            KeyRange.Prefix(prefix.ToArray()).End is { } end ? Convert.ToHexString(end.Span) : null;
     }
 
-    private static (int Count, bool More) Page((List<KvItem> Items, long Count, bool More) page) => (page.Items.Count, page.More);
+    private static (int Count, bool More) Page((List<KvItem> Items, long Count, bool More) page) =>
+        (page.Items.Count, page.More);
 
     private KvResult Apply(byte[] command) => _store.ApplyNext(command);
 
     private string? Item(string key, long? revision = null) =>
-        _store.Current.TryGet(Bytes.Of(key), revision ?? _store.Current.Revision, out KvItem item) ? Bytes.Describe(item) : null;
+        _store.Current.TryGet(Bytes.Of(key), revision ?? _store.Current.Revision, out KvItem item)
+            ? Bytes.Describe(item)
+            : null;
 
-    private string? Value(string key) => _store.Current.TryGet(Bytes.Of(key), _store.Current.Revision, out KvItem item) ? Bytes.Text(item.Value) : null;
+    private string? Value(string key) =>
+        _store.Current.TryGet(Bytes.Of(key), _store.Current.Revision, out KvItem item) ? Bytes.Text(item.Value) : null;
 
     private string[] Keys(long revision) =>
-        [.. _store.Current.List(Bytes.Range("", null), revision, 100, reverse: false).Items.Select(item => Bytes.Text(item.Key))];
+        [
+            .. _store
+                .Current.List(Bytes.Range("", null), revision, 100, reverse: false)
+                .Items.Select(item => Bytes.Text(item.Key)),
+        ];
 }

@@ -8,7 +8,10 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
 
-/// <summary>Readers on other threads use old revisions and snapshots while one thread applies entries and constantly drops history.</summary>
+/// <summary>
+/// Readers on other threads use old revisions and snapshots while one thread applies entries and constantly drops
+/// history.
+/// </summary>
 public sealed class KvViewConcurrencyTests
 {
     private const int KeysOfARound = 40;
@@ -17,9 +20,10 @@ public sealed class KvViewConcurrencyTests
     [Fact]
     public async Task Views_StoreChangesLater_StayUnchanged()
     {
-        // A round writes its number to every key. At each revision that ends a round, all keys have the same number in every view. In the middle of one, the
-        // first keys have one more than the others.
-        // Freed versions are poisoned. With such small segments, versions also move and segments are unmapped all the time.
+        // A round writes its number to every key. At each revision that ends a round, all keys have the same number in
+        // every view. In the middle of one, the first keys have one more than the others.
+        // Freed versions are poisoned. With such small segments, versions also move and segments are unmapped all the
+        // time.
         KvLimits limits = new() { HistoryAgeMs = 0, MinHistoryRevisions = 3 * KeysOfARound };
         using KvStore store = new(new KvState(limits, versions: new VersionStore(segmentBytes: 512)));
         using CancellationTokenSource written = new();

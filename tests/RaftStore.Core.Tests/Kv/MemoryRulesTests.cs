@@ -21,8 +21,8 @@ public sealed class MemoryRulesTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void Limits_OfANewStore_AreUnset()
-        => Assert.Equal((KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs));
+    public void Limits_OfANewStore_AreUnset() =>
+        Assert.Equal((KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs));
 
     [Fact]
     public void Quota_ConfiguredAndMemoryQuota_IsTheLowerOne()
@@ -43,7 +43,8 @@ public sealed class MemoryRulesTests : IDisposable
         Assert.Equal((0, CompactionBlocker.Nothing), (View.CompactedRevision, _store.CompactionBlocker));
     }
 
-    // Defect: the newest 1,000 revisions never aged, so one key of 1 MiB filled the memory, and all puts were refused for good.
+    // Defect: the newest 1,000 revisions never aged, so one key of 1 MiB filled the memory, and all puts were refused
+    // for good.
     [Fact]
     public void OneKey_OverwrittenWithoutEnd_NeverExceedsHistorysShare()
     {
@@ -95,8 +96,11 @@ public sealed class MemoryRulesTests : IDisposable
         Assert.Equal(KvStatus.RangeTooLarge, Transact(puts => KeepValues(puts, 40)).Status);
         Assert.Equal(KvStatus.Done, Transact(puts => KeepValues(puts, 30)).Status);
 
-        static void KeepValues(KvOperations puts, int count)
-            => Enumerable.Range(0, count).ToList().ForEach(i => puts.Put(new PutCommand(Bytes.Numbered("k", i), []) { KeepsValue = true }));
+        static void KeepValues(KvOperations puts, int count) =>
+            Enumerable
+                .Range(0, count)
+                .ToList()
+                .ForEach(i => puts.Put(new PutCommand(Bytes.Numbered("k", i), []) { KeepsValue = true }));
     }
 
     [Fact]
@@ -136,8 +140,10 @@ public sealed class MemoryRulesTests : IDisposable
         _store.Publish();
         Assert.InRange(applied.EncodedBytes, 0, 1000);
         Assert.True(KvResult.TryRead(Bytes.Of(applied), out KvResult result));
-        Assert.Equal([0, 20_001, 15_000, 5_000, 2, 1],
-            result.Parts.Select(part => part.Deferred is { } query ? View.Query(query).Items.Count : part.Parts.Count));
+        Assert.Equal(
+            [0, 20_001, 15_000, 5_000, 2, 1],
+            result.Parts.Select(part => part.Deferred is { } query ? View.Query(query).Items.Count : part.Parts.Count)
+        );
         Assert.Equal((20_001, null), (View.Query(result.Parts[1].Deferred!.Value).Count, result.Parts[5].Deferred));
     }
 
@@ -152,8 +158,12 @@ public sealed class MemoryRulesTests : IDisposable
             operations.Put(new PutCommand("a"u8, "2"u8));
         });
 
-        Assert.All([View, SnapshotBytes.Load(SnapshotBytes.Write(View)).Current],
-            view => Assert.Equal(["z", "k000000", "k000001", "a"], view.ChangesAfter(3).Select(change => Bytes.Text(change.Key))));
+        Assert.All([View, SnapshotBytes.Load(SnapshotBytes.Write(View)).Current], view =>
+            Assert.Equal(
+                ["z", "k000000", "k000001", "a"],
+                view.ChangesAfter(3).Select(change => Bytes.Text(change.Key))
+            )
+        );
     }
 
     // Defect: a paused list took the backup's reader, and the responses of other clients, with it.
@@ -190,7 +200,11 @@ public sealed class MemoryRulesTests : IDisposable
     [InlineData(ReaderKind.Client, false, 0)]
     [InlineData(ReaderKind.Client, true, 2)]
     [InlineData(ReaderKind.Node, true, 0)]
-    public void Reader_OfACompactedRevision_ExpiresAccordingToItsKind(ReaderKind kind, bool isMemoryShort, int lostAtCheck)
+    public void Reader_OfACompactedRevision_ExpiresAccordingToItsKind(
+        ReaderKind kind,
+        bool isMemoryShort,
+        int lostAtCheck
+    )
     {
         Fill(100, valueBytes: 300_000);
         using KvReader reader = _store.OpenReader(kind)!;
@@ -207,7 +221,11 @@ public sealed class MemoryRulesTests : IDisposable
         }
 
         Assert.Equal(lostAtCheck > 0, _store.MemoryBytes < 100_000);
-        Assert.Equal(lostAtCheck > 0, Record.Exception(() => reader.TryGet("k000000"u8, reader.View.Revision, out _)) is RevisionCompactedException);
+        Assert.Equal(
+            lostAtCheck > 0,
+            Record.Exception(() => reader.TryGet("k000000"u8, reader.View.Revision, out _))
+                is RevisionCompactedException
+        );
     }
 
     [Fact]
@@ -228,7 +246,12 @@ public sealed class MemoryRulesTests : IDisposable
     [Fact]
     public void Keys_HoweverMany_AllocateNoObjectsOfTheirOwn()
     {
-        byte[][] puts = [.. Enumerable.Range(0, 100_000).Select(i => PutCommand.Encode(Bytes.Numbered("k", i * 7919 % 100_000), new byte[100]))];
+        byte[][] puts =
+        [
+            .. Enumerable
+                .Range(0, 100_000)
+                .Select(i => PutCommand.Encode(Bytes.Numbered("k", i * 7919 % 100_000), new byte[100])),
+        ];
         long index = View.AppliedIndex;
         long before = GC.GetAllocatedBytesForCurrentThread();
 
@@ -242,7 +265,10 @@ public sealed class MemoryRulesTests : IDisposable
     {
         for (int i = 0; i < count; i++)
         {
-            Assert.Equal(KvStatus.Done, Apply(PutCommand.Encode(Bytes.Numbered("k", i), new byte[valueBytes], lease: lease)).Status);
+            Assert.Equal(
+                KvStatus.Done,
+                Apply(PutCommand.Encode(Bytes.Numbered("k", i), new byte[valueBytes], lease: lease)).Status
+            );
         }
     }
 
@@ -278,7 +304,13 @@ public sealed class MemoryRulesTests : IDisposable
     [Fact]
     public void Result_LongerThan2GiB_HasItsTrueLength()
     {
-        KvResult part = new(KvStatus.Done, 2, 0, 0, new KvItem("k"u8.ToArray(), new byte[HardLimits.MaxValueBytes], 2, 2, 1, 0));
+        KvResult part = new(
+            KvStatus.Done,
+            2,
+            0,
+            0,
+            new KvItem("k"u8.ToArray(), new byte[HardLimits.MaxValueBytes], 2, 2, 1, 0)
+        );
 
         Assert.InRange((part with { Parts = [.. Enumerable.Repeat(part, 200)] }).EncodedBytes, 3L << 30, 4L << 30);
     }

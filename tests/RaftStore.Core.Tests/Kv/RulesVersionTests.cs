@@ -27,7 +27,9 @@ public sealed class RulesVersionTests : IDisposable
     [InlineData(RulesVersion.Oldest - 1)]
     public void Log_BeginsWithAWriteOrOlderRules_IsRefusedWithAdvice(RulesVersion named)
     {
-        UnknownCommandException refusal = Assert.Throws<UnknownCommandException>(() => named == RulesVersion.None ? Put() : Upgrade(named));
+        UnknownCommandException refusal = Assert.Throws<UnknownCommandException>(() =>
+            named == RulesVersion.None ? Put() : Upgrade(named)
+        );
 
         Assert.True(refusal.IsTooOld);
         Assert.Contains("kvctl snapshot save", refusal.Message);
@@ -44,8 +46,8 @@ public sealed class RulesVersionTests : IDisposable
     }
 
     [Fact]
-    public void Upgrade_BeyondThisBuild_IsRefused()
-        => Assert.True(Assert.Throws<UnknownCommandException>(() => Upgrade(RulesVersion.Latest + 1)).IsRulesUpgrade);
+    public void Upgrade_BeyondThisBuild_IsRefused() =>
+        Assert.True(Assert.Throws<UnknownCommandException>(() => Upgrade(RulesVersion.Latest + 1)).IsRulesUpgrade);
 
     [Fact]
     public void Snapshot_BeforeTheFirstCommand_LoadsWithoutRules()

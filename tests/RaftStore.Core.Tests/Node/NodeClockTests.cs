@@ -47,5 +47,6 @@ public sealed class NodeClockTests
     [InlineData(10.1)]
     [InlineData(-1)]
     [InlineData(double.NaN)]
-    public void Factor_OutOfBounds_Refused(double factor) => Assert.Throws<ArgumentOutOfRangeException>(() => new NodeClock().Factor = factor);
+    public void Factor_OutOfBounds_Refused(double factor) =>
+        Assert.Throws<ArgumentOutOfRangeException>(() => new NodeClock().Factor = factor);
 }

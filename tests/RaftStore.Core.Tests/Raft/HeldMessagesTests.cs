@@ -13,7 +13,9 @@ public sealed class HeldMessagesTests
         int last = HeldMessages.MaxCount + 10;
         for (int i = 1; i <= last; i++)
         {
-            held.Add(new HeldMessage(new PersistToken(i), new AppendEntriesResponse(N2, N1, 1, true, i - 1, i, EntryId.Zero)));
+            held.Add(
+                new HeldMessage(new PersistToken(i), new AppendEntriesResponse(N2, N1, 1, true, i - 1, i, EntryId.Zero))
+            );
         }
 
         Assert.Equal(HeldMessages.MaxCount, held.Count);

@@ -98,8 +98,12 @@ public sealed class MessageChecksTests
         node.Step(AppendFrom(N2, 4, new EntryId(4, 3), 4, Batch(5, 4, clusterTimeMs: 100)));
         ReadOnlyMemory<byte>[] two = [new byte[1], new byte[1]];
 
-        node.Step(AppendFrom(N2, 4, new EntryId(3, 3), 4, EntryBatch.Seal(new EntryId(4, 3), 100, EntryKind.Command, two)));
-        node.Step(AppendFrom(N2, 4, new EntryId(4, 3), 4, EntryBatch.Seal(new EntryId(5, 4), 100, EntryKind.Command, two)));
+        node.Step(
+            AppendFrom(N2, 4, new EntryId(3, 3), 4, EntryBatch.Seal(new EntryId(4, 3), 100, EntryKind.Command, two))
+        );
+        node.Step(
+            AppendFrom(N2, 4, new EntryId(4, 3), 4, EntryBatch.Seal(new EntryId(5, 4), 100, EntryKind.Command, two))
+        );
         node.Step(AppendFrom(N2, 4, new EntryId(5, 4), 4, Batch(6, 4, clusterTimeMs: 99)));
         node.Step(AppendFrom(N2, 4, new EntryId(2, 1), 4, Batch(3, 1), Batch(4, 1), Batch(5, 1), Batch(6, 2)));
 
@@ -165,15 +169,38 @@ public sealed class MessageChecksTests
             2 => new VoteRequest(from, to, term, entry),
             3 => new VoteResponse(from, to, term, prng.NextBetween(0, 1) == 0),
             4 or 5 => new AppendEntries(from, to, term, entry, RandomBatches(prng, entry), Number(prng)),
-            6 => new AppendEntriesResponse(from, to, term, prng.NextBetween(0, 1) == 0, Number(prng), Number(prng), entry),
+            6 => new AppendEntriesResponse(
+                from,
+                to,
+                term,
+                prng.NextBetween(0, 1) == 0,
+                Number(prng),
+                Number(prng),
+                entry
+            ),
 
             // At most what was acknowledged; beyond that a node stops, as Figure2AppendEntriesTests shows.
-            7 => new Heartbeat(from, to, term, Math.Min(Number(prng), node.Raft.DurableIndex), Number(prng), Number(prng), Number(prng), Number(prng)),
+            7 => new Heartbeat(
+                from,
+                to,
+                term,
+                Math.Min(Number(prng), node.Raft.DurableIndex),
+                Number(prng),
+                Number(prng),
+                Number(prng),
+                Number(prng)
+            ),
             8 => new HeartbeatResponse(from, to, term, Number(prng), Number(prng), Number(prng)),
             9 => new ReadIndexRequest(from, to, term, new ReadId(Number(prng))),
             10 => new ReadIndexResponse(from, to, term, new ReadId(Number(prng)), Number(prng)),
-            _ => new InstallSnapshot(from, to, term, new SnapshotMetadata(entry, 0, ConfigurationOf(3), Number(prng)), Number(prng),
-                new byte[prng.NextBetween(0, 9)]),
+            _ => new InstallSnapshot(
+                from,
+                to,
+                term,
+                new SnapshotMetadata(entry, 0, ConfigurationOf(3), Number(prng)),
+                Number(prng),
+                new byte[prng.NextBetween(0, 9)]
+            ),
         };
     }
 
@@ -181,19 +208,24 @@ public sealed class MessageChecksTests
     {
         long first = prev.Index is >= 0 and < 1000 ? prev.Index + 1 : 1;
         long term = prev.Term is > 0 and < 1000 ? prev.Term : 1;
-        return [.. Enumerable.Range(0, prng.NextBetween(0, 3)).Select(i => Batch(first + i, term + prng.NextBetween(0, 1)))];
+        return
+        [
+            .. Enumerable.Range(0, prng.NextBetween(0, 3)).Select(i => Batch(first + i, term + prng.NextBetween(0, 1))),
+        ];
     }
 
-    private static EntryId RandomEntry(Prng prng) => prng.NextBetween(0, 5) == 0
-        ? new EntryId(Number(prng), Number(prng))
-        : new EntryId(prng.NextBetween(0, 7), prng.NextBetween(0, 4));
+    private static EntryId RandomEntry(Prng prng) =>
+        prng.NextBetween(0, 5) == 0
+            ? new EntryId(Number(prng), Number(prng))
+            : new EntryId(prng.NextBetween(0, 7), prng.NextBetween(0, 4));
 
-    private static long Number(Prng prng) => prng.NextBetween(0, 19) switch
-    {
-        0 => long.MaxValue,
-        1 => long.MinValue,
-        2 => -1,
-        3 => unchecked((long)(prng.Next() >> prng.NextBetween(0, 63))),
-        _ => prng.NextBetween(0, 9),
-    };
+    private static long Number(Prng prng) =>
+        prng.NextBetween(0, 19) switch
+        {
+            0 => long.MaxValue,
+            1 => long.MinValue,
+            2 => -1,
+            3 => unchecked((long)(prng.Next() >> prng.NextBetween(0, 63))),
+            _ => prng.NextBetween(0, 9),
+        };
 }

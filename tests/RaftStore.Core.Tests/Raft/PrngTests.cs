@@ -2,13 +2,17 @@ namespace RaftStore.Raft.Tests;
 
 public sealed class PrngTests
 {
-    // Golden numbers: a replayed seed must give the same run in every version. They are the published ones of SplitMix64 for seed 0.
+    // Golden numbers: a replayed seed must give the same run in every version. They are the published ones of
+    // SplitMix64 for seed 0.
     [Fact]
     public void Next_SeedZero_ReturnsGoldenSequence()
     {
         var prng = new Prng(0);
 
-        Assert.Equal([0xE220A8397B1DCDAFUL, 0x6E789E6AA1B965F4UL, 0x06C45D188009454FUL], new[] { prng.Next(), prng.Next(), prng.Next() });
+        Assert.Equal(
+            [0xE220A8397B1DCDAFUL, 0x6E789E6AA1B965F4UL, 0x06C45D188009454FUL],
+            new[] { prng.Next(), prng.Next(), prng.Next() }
+        );
     }
 
     [Fact]

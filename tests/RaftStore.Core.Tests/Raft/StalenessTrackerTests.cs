@@ -5,7 +5,10 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests;
 
-/// <summary>The promised bound on staleness: now − echoed timestamp + age of the leader's quorum contact, once that commit is applied.</summary>
+/// <summary>
+/// The promised bound on staleness: now − echoed timestamp + age of the leader's quorum contact, once that commit is
+/// applied.
+/// </summary>
 public sealed class StalenessTrackerTests
 {
     [Fact]

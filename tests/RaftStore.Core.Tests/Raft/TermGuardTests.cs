@@ -6,14 +6,17 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests;
 
-/// <summary>The possible effects of one message: every kind, from any sender on a peer port, with every impossible number.</summary>
+/// <summary>
+/// The possible effects of one message: every kind, from any sender on a peer port, with every impossible number.
+/// </summary>
 public sealed class TermGuardTests
 {
     private const uint Member = 2;
     private const uint NonMember = 9;
     private const long Absurd = 1L << 60;
 
-    public static TheoryData<string> Kinds() => [.. MessagesOf(IdOf(Member), 1, 0).Select(message => message.GetType().Name)];
+    public static TheoryData<string> Kinds() =>
+        [.. MessagesOf(IdOf(Member), 1, 0).Select(message => message.GetType().Name)];
 
     /// <summary>Not even in the current term: that would give the non-member a vote, or make it a leader.</summary>
     [Theory]
@@ -104,7 +107,10 @@ public sealed class TermGuardTests
         node.Elected();
     }
 
-    /// <summary>Otherwise a non-member that reaches a node whose cluster has lost its majority could move it out of the others' reach.</summary>
+    /// <summary>
+    /// Otherwise a non-member that reaches a node whose cluster has lost its majority could move it out of the others'
+    /// reach.
+    /// </summary>
     [Fact]
     public void NonMember_LongWithoutLeader_RaisesTheTermOnlyALittle()
     {
@@ -122,7 +128,9 @@ public sealed class TermGuardTests
         Assert.Equal(node.Raft.Term, other.Raft.Term);
     }
 
-    /// <summary>Otherwise a node that a non-member has deceived once would never follow the real leader of that term.</summary>
+    /// <summary>
+    /// Otherwise a node that a non-member has deceived once would never follow the real leader of that term.
+    /// </summary>
     [Fact]
     public void Follower_OfNonMember_SwitchesToMemberLeadingThatTerm()
     {
@@ -152,25 +160,34 @@ public sealed class TermGuardTests
 
     private static void ExpectUnchanged(Driver node, Message message)
     {
-        (long, RaftRole, NodeId, EntryId, long, long) Look()
-            => (node.Raft.Term, node.Raft.Role, node.Raft.Leader, node.Raft.LastEntry, node.Raft.CommitIndex, node.Raft.AppliedIndex);
+        (long, RaftRole, NodeId, EntryId, long, long) Look() =>
+            (
+                node.Raft.Term,
+                node.Raft.Role,
+                node.Raft.Leader,
+                node.Raft.LastEntry,
+                node.Raft.CommitIndex,
+                node.Raft.AppliedIndex
+            );
         (long, RaftRole, NodeId, EntryId, long, long) before = Look();
 
         node.Step(message);
 
         Assert.True(before == Look(), $"{message} made {Look()} of {before}");
-        Assert.DoesNotContain(node.Writes, write => write.HardState is { } written && (written.Term != before.Item1 || written.VotedFor == IdOf(NonMember)));
+        Assert.DoesNotContain(node.Writes, write =>
+            write.HardState is { } written && (written.Term != before.Item1 || written.VotedFor == IdOf(NonMember))
+        );
     }
 
     private static IEnumerable<Func<Driver>> Starts() =>
-    [
-        () => new Driver(logTerms: [1, 1]).Following(3, 2),
-        () => new Driver(logTerms: [1, 1]).Elected(),
-        () => new Driver(logTerms: [1, 1]),
-    ];
+        [
+            () => new Driver(logTerms: [1, 1]).Following(3, 2),
+            () => new Driver(logTerms: [1, 1]).Elected(),
+            () => new Driver(logTerms: [1, 1]),
+        ];
 
-    private static Message MessageOf(string kind, NodeId from, long term, long number)
-        => MessagesOf(from, term, number).Single(message => message.GetType().Name == kind);
+    private static Message MessageOf(string kind, NodeId from, long term, long number) =>
+        MessagesOf(from, term, number).Single(message => message.GetType().Name == kind);
 
     private static IEnumerable<Message> MessagesOf(NodeId from, long term, long number)
     {
@@ -189,8 +206,19 @@ public sealed class TermGuardTests
             new TimeoutNow(from, to, term),
             new ReadIndexRequest(from, to, term, new ReadId(number)),
             new ReadIndexResponse(from, to, term, new ReadId(number), number),
-            new InstallSnapshot(from, to, term,
-                new SnapshotMetadata(number == 0 ? new EntryId(1, 1) : entry, number, ConfigurationOf(3), Math.Max(1, number)), 0, new byte[1]),
+            new InstallSnapshot(
+                from,
+                to,
+                term,
+                new SnapshotMetadata(
+                    number == 0 ? new EntryId(1, 1) : entry,
+                    number,
+                    ConfigurationOf(3),
+                    Math.Max(1, number)
+                ),
+                0,
+                new byte[1]
+            ),
             new InstallSnapshotResponse(from, to, term, entry, number),
         ];
     }

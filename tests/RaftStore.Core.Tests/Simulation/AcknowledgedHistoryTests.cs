@@ -23,7 +23,10 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("k", "a", 1, 0);
         _history.ReadCompleted("k", null, 0, 5, 1);
-        Assert.Contains("k was missing at revision 5, although a had been acknowledged at revision 1", Assert.Single(_history.FindViolations()));
+        Assert.Contains(
+            "k was missing at revision 5, although a had been acknowledged at revision 1",
+            Assert.Single(_history.FindViolations())
+        );
     }
 
     [Fact]
@@ -32,7 +35,10 @@ public sealed class AcknowledgedHistoryTests
         _history.WriteAcknowledged("k", "a", 1, 0);
         _history.WriteAcknowledged("k", "b", 2, 1);
         _history.ReadCompleted("k", "a", 1, 2, 2);
-        Assert.Contains("had a of revision 1 at revision 2, although b had been acknowledged", Assert.Single(_history.FindViolations()));
+        Assert.Contains(
+            "had a of revision 1 at revision 2, although b had been acknowledged",
+            Assert.Single(_history.FindViolations())
+        );
     }
 
     [Fact]

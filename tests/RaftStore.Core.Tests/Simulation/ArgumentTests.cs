@@ -17,7 +17,9 @@ public sealed class ArgumentTests
     public async Task Program_WrongArguments_SaysWhichAndWhereToLook(string expected, params string[] arguments)
     {
         string program = Path.ChangeExtension(typeof(TracePrinter).Assembly.Location, ".dll");
-        using Process process = Process.Start(new ProcessStartInfo("dotnet", [program, .. arguments]) { RedirectStandardError = true })!;
+        using Process process = Process.Start(
+            new ProcessStartInfo("dotnet", [program, .. arguments]) { RedirectStandardError = true }
+        )!;
         string said = await process.StandardError.ReadToEndAsync();
         await process.WaitForExitAsync();
 

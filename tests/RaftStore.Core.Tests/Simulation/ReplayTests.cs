@@ -3,8 +3,10 @@ using RaftStore.Simulation.Scenarios;
 
 namespace RaftStore.Simulation.Tests;
 
-/// <summary>A run depends only on its seed. Every process has its own string hash seed, addresses and garbage collections; the test varies everything else
-/// that could matter.</summary>
+/// <summary>
+/// A run depends only on its seed. Every process has its own string hash seed, addresses and garbage collections; the
+/// test varies everything else that could matter.
+/// </summary>
 public sealed class ReplayTests
 {
     [Fact]
@@ -24,32 +26,45 @@ public sealed class ReplayTests
         Assert.Equal($"trace hash: {here.TraceHash}", RunElsewhere(seed, settings)[^1]);
     }
 
-    // Leftovers of an earlier run in the process, such as rented buffers, must not matter, and neither must running on another thread.
+    // Leftovers of an earlier run in the process, such as rented buffers, must not matter, and neither must running on
+    // another thread.
     // Seed 35 runs the services.
     [Fact]
     public async Task Seed_RepeatedInParallel_GivesSameTrace()
     {
-        string[] hashes = await Task.WhenAll(new ulong[] { 35, 9, 35, 9 }.Select(seed => Task.Run(() => HashOf(seed, faultyMs: 5_000))));
+        string[] hashes = await Task.WhenAll(
+            new ulong[] { 35, 9, 35, 9 }.Select(seed => Task.Run(() => HashOf(seed, faultyMs: 5_000)))
+        );
         Assert.Equal(hashes[..2], hashes[2..]);
     }
 
     [Fact]
-    public void Seeds_Different_GiveDifferentTraces() => Assert.NotEqual(HashOf(1, faultyMs: 1000), HashOf(2, faultyMs: 1000));
+    public void Seeds_Different_GiveDifferentTraces() =>
+        Assert.NotEqual(HashOf(1, faultyMs: 1000), HashOf(2, faultyMs: 1000));
 
     private static string HashOf(ulong seed, long faultyMs) =>
         Simulator.Run(seed, Scenario.Cluster.Draw(seed), world => new ClusterScenario(world).Run(faultyMs)).TraceHash;
 
     private static string[] RunElsewhere(int seed, string settings)
     {
-        // This project's folder lacks the libraries that ASP.NET Core includes, so the simulator needs this project's frameworks.
+        // This project's folder lacks the libraries that ASP.NET Core includes, so the simulator needs this project's
+        // frameworks.
         string tests = typeof(ReplayTests).Assembly.Location;
-        ProcessStartInfo start = new(Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet")
+        ProcessStartInfo start = new(
+            Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet"
+        )
         {
             RedirectStandardOutput = true,
             ArgumentList =
             {
-                "exec", "--runtimeconfig", Path.ChangeExtension(tests, "runtimeconfig.json"), "--depsfile", Path.ChangeExtension(tests, "deps.json"),
-                typeof(Simulator).Assembly.Location, "--seed", seed.ToString(),
+                "exec",
+                "--runtimeconfig",
+                Path.ChangeExtension(tests, "runtimeconfig.json"),
+                "--depsfile",
+                Path.ChangeExtension(tests, "deps.json"),
+                typeof(Simulator).Assembly.Location,
+                "--seed",
+                seed.ToString(),
             },
         };
         foreach (string setting in settings.Split(' '))

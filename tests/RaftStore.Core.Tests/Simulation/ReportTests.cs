@@ -18,7 +18,9 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Batch_SomeSeedsFail_NamesThemAndReturns6()
     {
-        int code = Run([Scenario.Cluster], first: 5, count: 10, seed => Made(seed, seed is 7 or 11 ? $"seed {seed}, at 3 ms: two lead" : null));
+        int code = Run([Scenario.Cluster], first: 5, count: 10, seed =>
+            Made(seed, seed is 7 or 11 ? $"seed {seed}, at 3 ms: two lead" : null)
+        );
 
         string[] lines = Lines();
         const string Replay = "replay: scripts/simulate.sh --scenario cluster --seed";
@@ -44,7 +46,9 @@ public sealed class ReportTests : IDisposable
     [InlineData(999, "node started from a disk damaged in use", false)]
     public void Batch_CoveragePointNeverHit_NamesItAndReturns6IfItIsLargeEnough(ulong seeds, string unmet, bool fails)
     {
-        Dictionary<string, long> met = Scenario.Cluster.Points.Where(point => point != unmet).ToDictionary(point => point, _ => 1L);
+        Dictionary<string, long> met = Scenario
+            .Cluster.Points.Where(point => point != unmet)
+            .ToDictionary(point => point, _ => 1L);
 
         int code = Run([Scenario.Cluster], first: 1, seeds, seed => Made(seed, null) with { CoverageHits = met });
 
@@ -58,7 +62,10 @@ public sealed class ReportTests : IDisposable
     {
         Dictionary<string, long> hits = new() { ["search for an order abandoned"] = 1 };
 
-        Assert.Equal(6, Run([Scenario.Cluster], first: 1, count: 1, seed => Made(seed, null) with { CoverageHits = hits }));
+        Assert.Equal(
+            6,
+            Run([Scenario.Cluster], first: 1, count: 1, seed => Made(seed, null) with { CoverageHits = hits })
+        );
         Assert.Contains("the checker has given up on 1 histories of cluster", Lines());
     }
 
@@ -78,9 +85,16 @@ public sealed class ReportTests : IDisposable
         Assert.DoesNotContain(lines, line => line.Contains("again"));
     }
 
-    private static SimulationResult Made(ulong seed, string? failure)
-        => new(seed, "0123456789abcdef", FaultProfile.Draw(seed), new WorkloadCounts(), new Dictionary<string, long> { ["leader stepped down"] = 2 },
-            15_000, failure)
+    private static SimulationResult Made(ulong seed, string? failure) =>
+        new(
+            seed,
+            "0123456789abcdef",
+            FaultProfile.Draw(seed),
+            new WorkloadCounts(),
+            new Dictionary<string, long> { ["leader stepped down"] = 2 },
+            15_000,
+            failure
+        )
         {
             BrokenRule = failure is null ? null : "at 3 ms: two lead",
         };

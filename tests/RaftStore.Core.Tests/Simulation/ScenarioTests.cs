@@ -46,7 +46,10 @@ public sealed class ScenarioTests
     {
         Scenario scenario = Scenario.Find(name)!;
 
-        HashSet<Fault> drawn = [.. Enumerable.Range(1, 2000).SelectMany(seed => scenario.Draw((ulong)seed).Faults.Keys)];
+        HashSet<Fault> drawn =
+        [
+            .. Enumerable.Range(1, 2000).SelectMany(seed => scenario.Draw((ulong)seed).Faults.Keys),
+        ];
 
         Assert.Equal(Fault.All.Where(scenario.CanDraw), Fault.All.Where(drawn.Contains));
     }

@@ -12,8 +12,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Tests;
 
-/// <summary>Situations that random faults cause only rarely. Each test brings its situation about, and asserts that it has. A broken rule is an
-/// exception.</summary>
+/// <summary>
+/// Situations that random faults cause only rarely. Each test brings its situation about, and asserts that it has. A
+/// broken rule is an exception.
+/// </summary>
 public sealed class ScriptedTests
 {
     private const long MaxWaitMs = 30_000;
@@ -34,7 +36,11 @@ public sealed class ScriptedTests
         world.Membership.Join(joiner, autoPromote: true, NodeId.None);
 
         // Thirty puts are worth several snapshots, and the entry that adds the node is still to come.
-        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica is { View.Revision: > 30 and < 40, Counters.SnapshotsInstalled: 0 }));
+        Assert.True(
+            world.Within(MaxWaitMs, () =>
+                joiner.Replica is { View.Revision: > 30 and < 40, Counters.SnapshotsInstalled: 0 }
+            )
+        );
         Assert.Equal(0, joiner.Replica!.Counters.SnapshotsTaken);
         world.Settle();
         Assert.True(world.Within(MaxWaitMs, () => joiner.Replica!.Counters.SnapshotsTaken > 0));
@@ -42,60 +48,73 @@ public sealed class ScriptedTests
 
     // Defect: the node ignored the token, and the write was then refused as unauthenticated.
     [Fact]
-    public void Token_NodeDoesNotKnowOfAuthenticationYet_IsNotIgnored() => SimulatedCluster.Run(nodes: 3, async cluster =>
-    {
-        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
-        SimulatedMachine behind = cluster.Nodes.First(node => node != cluster.Leader);
-        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
-        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
-        await cluster.DelayAsync(TimeSpan.FromSeconds(1));
-        behind.Kill("killed");
-        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
-        AuthenticateResponse login = await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "secret" });
-        cluster.Isolate(behind);
-        behind.Start();
-        Assert.False(behind.Host!.Permissions.Rules!.IsEnabled);
+    public void Token_NodeDoesNotKnowOfAuthenticationYet_IsNotIgnored() =>
+        SimulatedCluster.Run(nodes: 3, async cluster =>
+        {
+            GrpcCaller etcd = cluster.Grpc(cluster.Leader);
+            SimulatedMachine behind = cluster.Nodes.First(node => node != cluster.Leader);
+            await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+            await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+            await cluster.DelayAsync(TimeSpan.FromSeconds(1));
+            behind.Kill("killed");
+            await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+            AuthenticateResponse login = await etcd.CallAsync(
+                EtcdMethods.Authenticate,
+                new AuthenticateRequest { Name = "root", Password = "secret" }
+            );
+            cluster.Isolate(behind);
+            behind.Start();
+            Assert.False(behind.Host!.Permissions.Rules!.IsEnabled);
 
-        // The node catches up just after it has given up asking the leader about the token.
-        Task put = cluster.Grpc(behind, login.Token).CallAsync(EtcdMethods.Put, new PutRequest { Key = "key"u8.ToArray() });
-        await cluster.DelayAsync(TimeSpan.FromMilliseconds(behind.Host.Settings.RequestTimeoutMs + 100));
-        cluster.Heal();
+            // The node catches up just after it has given up asking the leader about the token.
+            Task put = cluster
+                .Grpc(behind, login.Token)
+                .CallAsync(EtcdMethods.Put, new PutRequest { Key = "key"u8.ToArray() });
+            await cluster.DelayAsync(TimeSpan.FromMilliseconds(behind.Host.Settings.RequestTimeoutMs + 100));
+            cluster.Heal();
 
-        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
-    });
+            Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
+        });
 
     // Defect: the node responded that the password was wrong, so the client did not try another node.
     [Fact]
     public void Password_NodeDoesNotKnowTheUserYet_IsNotCalledWrong() => SimulatedCluster.Run(nodes: 3, async cluster =>
-    {
-        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
-        SimulatedMachine behind = cluster.Nodes.First(node => node != cluster.Leader);
-        cluster.Isolate(behind);
-        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
-        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
-        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
-        Assert.Null(behind.Host!.Permissions.Rules!.FindUser("root"));
-
-        Assert.Equal(HttpStatusCode.ServiceUnavailable, await GetAsync("root:secret"u8.ToArray()));
-
-        cluster.Heal();
-        await cluster.UntilAsync(async () => await GetAsync("root:secret"u8.ToArray()) == HttpStatusCode.NotFound);
-        Assert.Equal(HttpStatusCode.Unauthorized, await GetAsync("root:wrong"u8.ToArray()));
-
-        async Task<HttpStatusCode> GetAsync(byte[] credentials)
         {
-            using HttpClient http = cluster.Http(behind);
-            http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String(credentials));
-            using HttpResponseMessage response = await http.GetAsync("/v1/kv/key");
-            return response.StatusCode;
-        }
-    });
+            GrpcCaller etcd = cluster.Grpc(cluster.Leader);
+            SimulatedMachine behind = cluster.Nodes.First(node => node != cluster.Leader);
+            cluster.Isolate(behind);
+            await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+            await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+            await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+            Assert.Null(behind.Host!.Permissions.Rules!.FindUser("root"));
 
-    // Defect: only a client's read counted as contact. So a node that /readyz had found ready refused watches and stale reads until later heartbeats.
+            Assert.Equal(HttpStatusCode.ServiceUnavailable, await GetAsync("root:secret"u8.ToArray()));
+
+            cluster.Heal();
+            await cluster.UntilAsync(async () => await GetAsync("root:secret"u8.ToArray()) == HttpStatusCode.NotFound);
+            Assert.Equal(HttpStatusCode.Unauthorized, await GetAsync("root:wrong"u8.ToArray()));
+
+            async Task<HttpStatusCode> GetAsync(byte[] credentials)
+            {
+                using HttpClient http = cluster.Http(behind);
+                http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String(credentials));
+                using HttpResponseMessage response = await http.GetAsync("/v1/kv/key");
+                return response.StatusCode;
+            }
+        });
+
+    // Defect: only a client's read counted as contact. So a node that /readyz had found ready refused watches and stale
+    // reads until later heartbeats.
     [Fact]
     public void StaleRead_NodeHasOnlyConfirmedARead_IsServed()
     {
-        ServiceProfile services = new(HasMachineFaults: false, HasAccounts: false, HostileTenants: 0, Logins: 0, CompactEveryMs: 0);
+        ServiceProfile services = new(
+            HasMachineFaults: false,
+            HasAccounts: false,
+            HostileTenants: 0,
+            Logins: 0,
+            CompactEveryMs: 0
+        );
         SimulatedWorld world = Start(new FaultProfile { Services = services });
         SimulatedMachine follower = world.Machines.First(machine => machine != world.Leader);
         follower.Kill("killed");
@@ -109,44 +128,62 @@ public sealed class ScriptedTests
         Assert.Null(follower.Host.Permissions.CheckCaughtUp());
     }
 
-    // Defect: a watch's periodic notification followed a newer one for the whole stream, so the client's revision went back.
+    // Defect: a watch's periodic notification followed a newer one for the whole stream, so the client's revision went
+    // back.
     [Fact]
-    public void Progress_WatchIsStillInItsHistory_DoesNotGoBack() => SimulatedCluster.Run(nodes: 1, flags => flags with { EtcdProgressMs = 1 }, async cluster =>
-    {
-        GrpcCaller etcd = cluster.Grpc();
-        TxnRequest puts = new() { Success = [] };
-        for (int i = 0; i < 128; i++)
-        {
-            puts.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = new byte[] { 1, (byte)i } } });
-        }
-
-        // One read of the history scans 100,000 changes, so a watch needs two for these.
-        long latest = 0;
-        for (int i = 0; i < 800; i++)
-        {
-            latest = (await etcd.CallAsync(EtcdMethods.Txn, puts)).Header!.Revision;
-        }
-
-        using var stream = etcd.Open(EtcdMethods.Watch, new WatchRequest { ProgressRequest = new() });
-        Assert.Equal(latest, (await stream.ReadAsync())!.Header!.Revision);
-
-        // The watches take turns. That lasts longer than the interval, so notifications are due when the last ones end their first read.
-        HashSet<long> waiting = [.. Enumerable.Range(1, 100)];
-        foreach (long id in waiting)
-        {
-            stream.Write(new WatchRequest { CreateRequest = new() { Key = "quiet"u8.ToArray(), WatchId = id, StartRevision = 1, ProgressNotify = true } });
-        }
-
-        while (waiting.Count > 0)
-        {
-            WatchResponse response = (await stream.ReadAsync())!;
-            Assert.Equal(latest, response.Header!.Revision);
-            if (!response.Created)
+    public void Progress_WatchIsStillInItsHistory_DoesNotGoBack() =>
+        SimulatedCluster.Run(
+            nodes: 1,
+            flags => flags with { EtcdProgressMs = 1 },
+            async cluster =>
             {
-                waiting.Remove(response.WatchId);
+                GrpcCaller etcd = cluster.Grpc();
+                TxnRequest puts = new() { Success = [] };
+                for (int i = 0; i < 128; i++)
+                {
+                    puts.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = new byte[] { 1, (byte)i } } });
+                }
+
+                // One read of the history scans 100,000 changes, so a watch needs two for these.
+                long latest = 0;
+                for (int i = 0; i < 800; i++)
+                {
+                    latest = (await etcd.CallAsync(EtcdMethods.Txn, puts)).Header!.Revision;
+                }
+
+                using var stream = etcd.Open(EtcdMethods.Watch, new WatchRequest { ProgressRequest = new() });
+                Assert.Equal(latest, (await stream.ReadAsync())!.Header!.Revision);
+
+                // The watches take turns. That lasts longer than the interval, so notifications are due when the last
+                // ones end their first read.
+                HashSet<long> waiting = [.. Enumerable.Range(1, 100)];
+                foreach (long id in waiting)
+                {
+                    stream.Write(
+                        new WatchRequest
+                        {
+                            CreateRequest = new()
+                            {
+                                Key = "quiet"u8.ToArray(),
+                                WatchId = id,
+                                StartRevision = 1,
+                                ProgressNotify = true,
+                            },
+                        }
+                    );
+                }
+
+                while (waiting.Count > 0)
+                {
+                    WatchResponse response = (await stream.ReadAsync())!;
+                    Assert.Equal(latest, response.Header!.Revision);
+                    if (!response.Created)
+                    {
+                        waiting.Remove(response.WatchId);
+                    }
+                }
             }
-        }
-    });
+        );
 
     // Defect of the simulator: the process ended only after everything had been healed, and nobody started it again.
     [Fact]
@@ -179,21 +216,25 @@ public sealed class ScriptedTests
         Assert.Equal(incarnation, damaged.Incarnation);
     }
 
-    // Defect of the simulator: it expected the node to remember that term. Only some of these seeds restart the node at once.
+    // Defect of the simulator: it expected the node to remember that term. Only some of these seeds restart the node at
+    // once.
     [Fact]
-    public void Damage_ProcessEndsBeforeItsTermIsDurable_DiskIsAccepted() => Assert.Contains(Enumerable.Range(1, 50), seed =>
-    {
-        SimulatedWorld world = Start(new FaultProfile { Machines = 5 }, (ulong)seed);
-        SimulatedMachine leader = world.Leader!;
-        SimulatedMachine slow = world.Machines.First(machine => machine != leader);
-        slow.DiskHangsUntilUs = world.Events.NowUs + (1000 * MaxWaitMs);
-        leader.Kill("killed");
-        Assert.True(world.Within(MaxWaitMs, () => slow.Replica!.Core.Term > world.Invariants.DurableHardState(slow).Term));
+    public void Damage_ProcessEndsBeforeItsTermIsDurable_DiskIsAccepted() =>
+        Assert.Contains(Enumerable.Range(1, 50), seed =>
+        {
+            SimulatedWorld world = Start(new FaultProfile { Machines = 5 }, (ulong)seed);
+            SimulatedMachine leader = world.Leader!;
+            SimulatedMachine slow = world.Machines.First(machine => machine != leader);
+            slow.DiskHangsUntilUs = world.Events.NowUs + (1000 * MaxWaitMs);
+            leader.Kill("killed");
+            Assert.True(
+                world.Within(MaxWaitMs, () => slow.Replica!.Core.Term > world.Invariants.DurableHardState(slow).Term)
+            );
 
-        world.Disks.Rot(slow);
+            world.Disks.Rot(slow);
 
-        return world.Coverage.Hits.ContainsKey("damaged disk repaired or harmless");
-    });
+            return world.Coverage.Hits.ContainsKey("damaged disk repaired or harmless");
+        });
 
     // Defect of the simulator: a recovery also applies such an entry, so its state differed from the machine's.
     [Fact]
@@ -213,31 +254,35 @@ public sealed class ScriptedTests
     // Only about one ordinary run in 500 reaches this point.
     [Fact]
     public void Start_DiskWasDamagedInUse_KeepsWhatWasCommitted() => Assert.Contains(Enumerable.Range(1, 50), seed =>
-    {
-        SimulatedWorld world = Start(new FaultProfile(), (ulong)seed);
-        SimulatedMachine victim = world.Machines[0];
-        Assert.True(new ConvergedCluster(world).PutsWithin(MaxWaitMs, victim, valueBytes: 100));
-
-        world.Disks.Rot(victim);
-        if (victim.IsUp)
         {
-            victim.Kill("killed");
-            victim.Start();
-        }
+            SimulatedWorld world = Start(new FaultProfile(), (ulong)seed);
+            SimulatedMachine victim = world.Machines[0];
+            Assert.True(new ConvergedCluster(world).PutsWithin(MaxWaitMs, victim, valueBytes: 100));
 
-        return world.Coverage.Hits.ContainsKey(Assert.Single(CoveragePoints.Rare));
-    });
+            world.Disks.Rot(victim);
+            if (victim.IsUp)
+            {
+                victim.Kill("killed");
+                victim.Start();
+            }
 
-    // Defect: a node refused initial members from its join until its next start. If all members had joined, a replaced node with --cluster waited forever.
+            return world.Coverage.Hits.ContainsKey(Assert.Single(CoveragePoints.Rare));
+        });
+
+    // Defect: a node refused initial members from its join until its next start. If all members had joined, a replaced
+    // node with --cluster waited forever.
     [Fact]
-    public void Nodes_HaveJustJoinedARestoredOne_RespondToInitialMembers() => Assert.Contains(Enumerable.Range(1, 50), seed =>
-    {
-        SimulatedWorld world = new((ulong)seed, DeploymentScenario.Draw((ulong)seed));
-        new DeploymentScenario(world).Run(faultyMs: 0);
+    public void Nodes_HaveJustJoinedARestoredOne_RespondToInitialMembers() =>
+        Assert.Contains(Enumerable.Range(1, 50), seed =>
+        {
+            SimulatedWorld world = new((ulong)seed, DeploymentScenario.Draw((ulong)seed));
+            new DeploymentScenario(world).Run(faultyMs: 0);
 
-        Assert.All(world.Deployment!.Originals, node => Assert.True(node.Process!.Bootstrap is not null, $"{node} refuses initial members"));
-        return world.Deployment.Originals.Any(node => node.Machine.Identity!.Instance != 0);
-    });
+            Assert.All(world.Deployment!.Originals, node =>
+                Assert.True(node.Process!.Bootstrap is not null, $"{node} refuses initial members")
+            );
+            return world.Deployment.Originals.Any(node => node.Machine.Identity!.Instance != 0);
+        });
 
     private static SimulatedWorld Start(FaultProfile profile, ulong seed = 1)
     {

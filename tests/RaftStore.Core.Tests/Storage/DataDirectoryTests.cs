@@ -12,9 +12,17 @@ public sealed class DataDirectoryTests
     private const string Root = "data/n2";
     private const string IdentityPath = "data/n2/identity.json";
 
-    internal static NodeIdentity Identity(BootstrapPhase state = BootstrapPhase.Formed) => new(
-        new ClusterId(0x0123456789ABCDEF), N2, "n2", state,
-        new Configuration([new Member(N1, "n1", "127.0.0.1:7501", "http://127.0.0.1:7401"), new Member(N2, "n2", "127.0.0.1:7502", "")]));
+    internal static NodeIdentity Identity(BootstrapPhase state = BootstrapPhase.Formed) =>
+        new(
+            new ClusterId(0x0123456789ABCDEF),
+            N2,
+            "n2",
+            state,
+            new Configuration([
+                new Member(N1, "n1", "127.0.0.1:7501", "http://127.0.0.1:7401"),
+                new Member(N2, "n2", "127.0.0.1:7502", ""),
+            ])
+        );
 
     private static ScriptedDisk Formed()
     {
@@ -54,12 +62,27 @@ public sealed class DataDirectoryTests
     public void WriteIdentity_NodeReplacesOneWithItsName_ReturnsIt()
     {
         ScriptedDisk disk = new();
-        Member[] voters = [new(N1, "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
-            new(N2, "n2", "127.0.0.1:7502", "")];
-        Member self = new(N4, "n2", "127.0.0.1:7502", "") { Instance = 77, AutoPromote = true, Replaces = N2 };
-        NodeIdentity joined = new(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Formed,
-            new Configuration(voters, [], [self], new NodeId(9)))
-        { Instance = 77 };
+        Member[] voters =
+        [
+            new(N1, "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
+            new(N2, "n2", "127.0.0.1:7502", ""),
+        ];
+        Member self = new(N4, "n2", "127.0.0.1:7502", "")
+        {
+            Instance = 77,
+            AutoPromote = true,
+            Replaces = N2,
+        };
+        NodeIdentity joined = new(
+            new ClusterId(7),
+            self.Id,
+            self.Name,
+            BootstrapPhase.Formed,
+            new Configuration(voters, [], [self], new NodeId(9))
+        )
+        {
+            Instance = 77,
+        };
 
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {
@@ -129,7 +152,9 @@ public sealed class DataDirectoryTests
                 byte[] damaged = [.. content];
                 damaged[place] ^= (byte)(1 << bit);
                 disk.SetContent(IdentityPath, damaged);
-                DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(disk, Root));
+                DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+                    DataDirectory.Open(disk, Root)
+                );
                 Assert.Equal(IdentityPath, refusal.Path);
             }
         }
@@ -143,7 +168,10 @@ public sealed class DataDirectoryTests
         for (int cut = 0; cut < content.Length; cut++)
         {
             disk.SetContent(IdentityPath, content[..cut]);
-            Assert.Equal(IdentityPath, Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(disk, Root)).Path);
+            Assert.Equal(
+                IdentityPath,
+                Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(disk, Root)).Path
+            );
         }
     }
 
@@ -190,7 +218,14 @@ public sealed class DataDirectoryTests
         directory.WriteIdentity(other with { State = BootstrapPhase.Forming });
         directory.WriteIdentity(other);
 
-        using WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, other.Cluster, LogDriver.Small, default, out RecoveredLog recovered);
+        using WriteAheadLog log = WriteAheadLog.Open(
+            disk,
+            directory.WalPath,
+            other.Cluster,
+            LogDriver.Small,
+            default,
+            out RecoveredLog recovered
+        );
         Assert.Equal(default, recovered.HardState);
     }
 
@@ -221,10 +256,19 @@ public sealed class DataDirectoryTests
                 disk.PowerCut(seed);
                 using DataDirectory reopened = DataDirectory.Open(disk, Root);
                 BootstrapPhase? found = reopened.Identity?.State;
-                Assert.True(found == written || found == (written is null ? BootstrapPhase.Forming : BootstrapPhase.Formed),
-                    $"step {step}: {found} after {written}");
+                Assert.True(
+                    found == written || found == (written is null ? BootstrapPhase.Forming : BootstrapPhase.Formed),
+                    $"step {step}: {found} after {written}"
+                );
                 reopened.WriteIdentity(Identity());
-                using WriteAheadLog log = WriteAheadLog.Open(disk, reopened.WalPath, Identity().Cluster, LogDriver.Small, default, out _);
+                using WriteAheadLog log = WriteAheadLog.Open(
+                    disk,
+                    reopened.WalPath,
+                    Identity().Cluster,
+                    LogDriver.Small,
+                    default,
+                    out _
+                );
             }
 
             if (!crashed)
@@ -242,7 +286,12 @@ public sealed class DataDirectoryTests
         Configuration members = new(Identity().InitialMembers.Voters, [], [self], N4);
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {
-            directory.WriteIdentity(new NodeIdentity(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Forming, members) { Instance = 77 });
+            directory.WriteIdentity(
+                new NodeIdentity(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Forming, members)
+                {
+                    Instance = 77,
+                }
+            );
         }
 
         using DataDirectory reopened = DataDirectory.Open(disk, Root);

@@ -65,8 +65,10 @@ public sealed class DirectoryReplacementTests
             }
         }
 
-        Assert.Equal([DataDirectoryTests.Identity().Cluster, Coming],
-            seen.Order(Comparer<ClusterId>.Create((left, right) => left.Value.CompareTo(right.Value))));
+        Assert.Equal(
+            [DataDirectoryTests.Identity().Cluster, Coming],
+            seen.Order(Comparer<ClusterId>.Create((left, right) => left.Value.CompareTo(right.Value)))
+        );
     }
 
     // The second crash is a power cut while the next start finishes the work.
@@ -92,7 +94,11 @@ public sealed class DirectoryReplacementTests
                     isErased = directory.Identity is null;
                 }
 
-                Assert.True(isErased ? disk.Paths.All(path => path == $"{Root}/LOCK") : Held(disk) == DataDirectoryTests.Identity().Cluster);
+                Assert.True(
+                    isErased
+                        ? disk.Paths.All(path => path == $"{Root}/LOCK")
+                        : Held(disk) == DataDirectoryTests.Identity().Cluster
+                );
                 seen.Add(isErased);
             }
         }
@@ -134,7 +140,13 @@ public sealed class DirectoryReplacementTests
         return disk.Journal.Count - before;
     }
 
-    private static void Crash(ScriptedDisk disk, int operation, bool isPowerCut, Random random, Action<DataDirectory> run)
+    private static void Crash(
+        ScriptedDisk disk,
+        int operation,
+        bool isPowerCut,
+        Random random,
+        Action<DataDirectory> run
+    )
     {
         try
         {
@@ -166,8 +178,14 @@ public sealed class DirectoryReplacementTests
         ClusterId cluster = directory.Identity!.Cluster;
         SnapshotStore snapshots = SnapshotStore.Open(disk, directory.SnapshotPath, cluster);
         Assert.Equal([(byte)(cluster.Value & 0xFF)], SnapshotStoreTests.Read(snapshots, snapshots.Latest!));
-        using WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, cluster, new WalOptions { SegmentBytes = 64 << 10 },
-            snapshots.Latest!.Metadata.LastIncluded, out RecoveredLog found);
+        using WriteAheadLog log = WriteAheadLog.Open(
+            disk,
+            directory.WalPath,
+            cluster,
+            new WalOptions { SegmentBytes = 64 << 10 },
+            snapshots.Latest!.Metadata.LastIncluded,
+            out RecoveredLog found
+        );
         Assert.Empty(found.Batches);
         return cluster;
     }

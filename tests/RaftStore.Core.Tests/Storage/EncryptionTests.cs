@@ -59,10 +59,13 @@ public sealed class EncryptionTests
         encrypted.Log.Purge(10, neededAfter: 0);
 
         Assert.Null(encrypted.Log.LastIndexOfOldKeys);
-        Assert.DoesNotContain(encrypted.Disk.Paths, path => encrypted.Disk.Content(path).AsSpan().IndexOf("ZZZZZZZZ"u8) >= 0);
+        Assert.DoesNotContain(encrypted.Disk.Paths, path =>
+            encrypted.Disk.Content(path).AsSpan().IndexOf("ZZZZZZZZ"u8) >= 0
+        );
     }
 
-    // The record is after the durable end, so a wrong checksum means a torn write. A torn write cannot have a right checksum.
+    // The record is after the durable end, so a wrong checksum means a torn write. A torn write cannot have a right
+    // checksum.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -108,7 +111,9 @@ public sealed class EncryptionTests
             LogDriver copy = new LogDriver(original.Disk.Clone()) { Options = With(New) }.Start();
             copy.Write(batches: [LogDriver.Batch(1, 1)]);
             byte[] content = copy.Disk.Content(Segment);
-            return content.AsSpan(FindEncryptedRecord(content, out _) + RecordHeader.Bytes + sizeof(uint), Cipher.NonceBytes).ToArray();
+            return content
+                .AsSpan(FindEncryptedRecord(content, out _) + RecordHeader.Bytes + sizeof(uint), Cipher.NonceBytes)
+                .ToArray();
         }
     }
 
@@ -121,7 +126,10 @@ public sealed class EncryptionTests
         NonceInvariants nonces = new();
 
         Assert.Equal(1, nonces.Scan(CopyWith(payload: 1), LogDriver.Directory));
-        Assert.Contains("uses the nonce", Assert.ThrowsAny<Exception>(() => nonces.Scan(CopyWith(payload: 2), LogDriver.Directory)).Message);
+        Assert.Contains(
+            "uses the nonce",
+            Assert.ThrowsAny<Exception>(() => nonces.Scan(CopyWith(payload: 2), LogDriver.Directory)).Message
+        );
 
         ScriptedDisk CopyWith(byte payload)
         {
@@ -139,10 +147,16 @@ public sealed class EncryptionTests
         ScriptedDisk disk = old.Disk.Clone();
         disk.CapacityBytes = disk.UsedBytes + 4096;
 
-        StorageIoException full = Assert.Throws<StorageIoException>(() => new LogDriver(disk) { Options = With(New, Old) }.Start());
+        StorageIoException full = Assert.Throws<StorageIoException>(() =>
+            new LogDriver(disk) { Options = With(New, Old) }.Start()
+        );
 
         Assert.Contains("a new data key needs", full.Message);
-        Assert.Single(new LogDriver(disk) { Options = With(Old) }.Start().Recovered.Batches);
+        Assert.Single(
+            new LogDriver(disk) { Options = With(Old) }
+                .Start()
+                .Recovered.Batches
+        );
     }
 
     [Fact]
@@ -161,10 +175,17 @@ public sealed class EncryptionTests
             model.Position = offset;
             model.Write(bytes);
 
-            using IFile reopened = EncryptedFile.Open(disk.Open("file", FileOpenMode.Read), "file", new DataKeys([Old, New]));
+            using IFile reopened = EncryptedFile.Open(
+                disk.Open("file", FileOpenMode.Read),
+                "file",
+                new DataKeys([Old, New])
+            );
             int from = random.Next((int)model.Length);
             byte[] read = new byte[model.Length];
-            Assert.True(model.ToArray().AsSpan(from).SequenceEqual(read.AsSpan(0, reopened.Read(from, read))), $"step {step}");
+            Assert.True(
+                model.ToArray().AsSpan(from).SequenceEqual(read.AsSpan(0, reopened.Read(from, read))),
+                $"step {step}"
+            );
         }
     }
 
@@ -172,7 +193,11 @@ public sealed class EncryptionTests
     public void Snapshot_AnyBitFlippedOrAnyEndCut_IsRefused()
     {
         ScriptedDisk whole = new();
-        SnapshotFile file = SnapshotStoreTests.Write(Open(whole), SnapshotStoreTests.Metadata(42), SnapshotStoreTests.Content(300));
+        SnapshotFile file = SnapshotStoreTests.Write(
+            Open(whole),
+            SnapshotStoreTests.Metadata(42),
+            SnapshotStoreTests.Content(300)
+        );
         string path = $"{SnapshotStoreTests.Directory}/{file.FileName}";
         byte[] content = whole.Content(path);
         Assert.Equal(SnapshotStoreTests.Content(300), SnapshotStoreTests.Read(Open(whole), file));
@@ -184,12 +209,15 @@ public sealed class EncryptionTests
             {
                 ScriptedDisk disk = whole.Clone();
                 disk.SetContent(path, damaged);
-                DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => SnapshotStoreTests.Read(Open(disk), file));
+                DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+                    SnapshotStoreTests.Read(Open(disk), file)
+                );
                 Assert.False(refusal.IsKeyMissing, refusal.Message);
             }
         }
 
-        static SnapshotStore Open(IFileSystem disk) => SnapshotStore.Open(disk, SnapshotStoreTests.Directory, SnapshotStoreTests.Cluster, new DataKeys([New]));
+        static SnapshotStore Open(IFileSystem disk) =>
+            SnapshotStore.Open(disk, SnapshotStoreTests.Directory, SnapshotStoreTests.Cluster, new DataKeys([New]));
     }
 
     private static WalOptions With(params byte[][] secrets) => LogDriver.Small with { Keys = new DataKeys(secrets) };
@@ -204,7 +232,10 @@ public sealed class EncryptionTests
     private static int FindEncryptedRecord(byte[] segment, out RecordHeader header)
     {
         int offset = SegmentHeader.Bytes;
-        while (!RecordHeader.TryDecode(segment.AsSpan(offset), out header, out _) || header.Kind != RecordKind.EncryptedBatch)
+        while (
+            !RecordHeader.TryDecode(segment.AsSpan(offset), out header, out _)
+            || header.Kind != RecordKind.EncryptedBatch
+        )
         {
             offset += RecordHeader.Alignment;
         }

@@ -8,7 +8,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>The golden bytes of every format. If they change, older directories can no longer be read, so that needs a new format number.</summary>
+/// <summary>
+/// The golden bytes of every format. If they change, older directories can no longer be read, so that needs a new
+/// format number.
+/// </summary>
 public sealed class FormatTests
 {
     private static readonly ClusterId Cluster = new(0x1122334455667788);
@@ -24,7 +27,8 @@ public sealed class FormatTests
 
         Assert.Equal(
             "f26ec8c05253574c01000000ddccbbaa8877665544332211070000000000000029000000000000000300000000000000d2040000000000000500000000000000",
-            Hex(bytes));
+            Hex(bytes)
+        );
         Assert.True(SegmentHeader.TryDecode(bytes, out SegmentHeader decoded, out uint decodedCrc, out ushort format));
         Assert.Equal((header, crc, SegmentHeader.KnownFormat), (decoded, decodedCrc, format));
         Assert.Equal(new LogPosition(6, 1234), decoded.ProvenDurable);
@@ -34,12 +38,22 @@ public sealed class FormatTests
     public void RecordHeader_Written_HasGoldenBytes()
     {
         byte[] bytes = new byte[RecordHeader.Bytes];
-        RecordHeader header = new(0x01020304, new LogPosition(7, 4096), RecordKind.Truncate, 5, 16, 0xA1A2A3A4, 40, new LogPosition(6, 1234));
+        RecordHeader header = new(
+            0x01020304,
+            new LogPosition(7, 4096),
+            RecordKind.Truncate,
+            5,
+            16,
+            0xA1A2A3A4,
+            40,
+            new LogPosition(6, 1234)
+        );
         uint crc = header.Encode(bytes);
 
         Assert.Equal(
             "607703ea0403020107000000000000000010000000000000020000000500000010000000a4a3a2a128000000000000000600000000000000d204000000000000",
-            Hex(bytes));
+            Hex(bytes)
+        );
         Assert.True(RecordHeader.TryDecode(bytes, out RecordHeader decoded, out uint decodedCrc));
         Assert.Equal((header, crc), (decoded, decodedCrc));
     }
@@ -48,27 +62,23 @@ public sealed class FormatTests
     public void Log_EachKindOfRecord_HasGoldenBytes()
     {
         LogDriver driver = new LogDriver().Start();
-        driver.Write(new HardState(2, N3), commit: 0, batches: [LogDriver.Batch(1, 1, 2, 3), LogDriver.Batch(3, 2, 1, 1)]);
+        driver.Write(
+            new HardState(2, N3),
+            commit: 0,
+            batches: [LogDriver.Batch(1, 1, 2, 3), LogDriver.Batch(3, 2, 1, 1)]
+        );
         driver.Write(truncateFrom: 3, commit: 2);
         driver.Write(resetTo: new EntryId(9, 2), commit: 9);
         byte[] segment = driver.Disk.Content("wal/0000000000000001.wal");
 
-        Assert.Equal(
-            GoldenBytes.Segment,
-            Hex(segment.AsSpan(0, 64 + 64 + 56 + 64 + 48 + 80 + 80)));
+        Assert.Equal(GoldenBytes.Segment, Hex(segment.AsSpan(0, 64 + 64 + 56 + 64 + 48 + 80 + 80)));
         Assert.Equal(-1, segment.AsSpan(64 + 64 + 56 + 64 + 48 + 80 + 80).IndexOfAnyExcept((byte)0));
-        Assert.Equal(
-            GoldenBytes.HardState,
-            Hex(driver.Disk.Content("wal/hardstate").AsSpan(0, 64)));
+        Assert.Equal(GoldenBytes.HardState, Hex(driver.Disk.Content("wal/hardstate").AsSpan(0, 64)));
         Assert.Equal(driver.Disk.Content("wal/hardstate")[..4096], driver.Disk.Content("wal/hardstate")[4096..]);
         byte[] durable = driver.Disk.Content("wal/durable");
         Assert.Equal(8192, durable.Length);
-        Assert.Equal(
-            GoldenBytes.DurableEndBefore,
-            Hex(durable.AsSpan(0, 64)));
-        Assert.Equal(
-            GoldenBytes.DurableLogEnd,
-            Hex(durable.AsSpan(4096, 64)));
+        Assert.Equal(GoldenBytes.DurableEndBefore, Hex(durable.AsSpan(0, 64)));
+        Assert.Equal(GoldenBytes.DurableLogEnd, Hex(durable.AsSpan(4096, 64)));
     }
 
     [Fact]
@@ -76,13 +86,16 @@ public sealed class FormatTests
     {
         ScriptedDisk disk = new();
         SnapshotStore store = SnapshotStore.Open(disk, "snapshots", Cluster);
-        SnapshotMetadata metadata = new(new EntryId(42, 3), 777, new Configuration([new Member(N1, "n1", "h:1", "u")]), 0);
+        SnapshotMetadata metadata = new(
+            new EntryId(42, 3),
+            777,
+            new Configuration([new Member(N1, "n1", "h:1", "u")]),
+            0
+        );
         SnapshotFile written = SnapshotStoreTests.Write(store, metadata, Encoding.ASCII.GetBytes("content"));
 
         Assert.Equal("000000000000002a-0000000000000003.snap", written.FileName);
-        Assert.Equal(
-            GoldenBytes.Snapshot,
-            Hex(disk.Content("snapshots/" + written.FileName)));
+        Assert.Equal(GoldenBytes.Snapshot, Hex(disk.Content("snapshots/" + written.FileName)));
     }
 
     // Nothing that this version wrote is involved: the released bytes alone contain the entries.
@@ -122,7 +135,10 @@ public sealed class FormatTests
     {
         ScriptedDisk disk = new();
         disk.CreateDirectory("snapshots");
-        disk.SetContent("snapshots/000000000000002a-0000000000000003.snap", Convert.FromHexString(GoldenBytes.Snapshot));
+        disk.SetContent(
+            "snapshots/000000000000002a-0000000000000003.snap",
+            Convert.FromHexString(GoldenBytes.Snapshot)
+        );
 
         SnapshotStore store = SnapshotStore.Open(disk, "snapshots", Cluster);
         SnapshotFile latest = store.Latest!;

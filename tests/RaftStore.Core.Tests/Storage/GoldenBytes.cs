@@ -1,6 +1,8 @@
 namespace RaftStore.Storage.Tests;
 
-/// <summary>The contents of files when their formats were released, in hexadecimal digits. Every later version must open them.</summary>
+/// <summary>
+/// The contents of files when their formats were released, in hexadecimal digits. Every later version must open them.
+/// </summary>
 internal static class GoldenBytes
 {
     /// <summary>The first segment of a log with each kind of record, up to its zeros.</summary>

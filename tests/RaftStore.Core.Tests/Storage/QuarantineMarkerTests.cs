@@ -3,12 +3,19 @@ using RaftStore.Raft;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>Whatever happens while a quarantine mark is written, it is there or it is not. An unreadable mark still counts.</summary>
+/// <summary>
+/// Whatever happens while a quarantine mark is written, it is there or it is not. An unreadable mark still counts.
+/// </summary>
 public sealed class QuarantineMarkerTests
 {
     private const string Root = "data/n2";
 
-    private static readonly QuarantineInfo Note = new(3000, "0102030405060708090a0b0c0d0e0f10", "1112131415161718191a1b1c1d1e1f20", HasMajority: false);
+    private static readonly QuarantineInfo Note = new(
+        3000,
+        "0102030405060708090a0b0c0d0e0f10",
+        "1112131415161718191a1b1c1d1e1f20",
+        HasMajority: false
+    );
 
     [Fact]
     public void Marker_Written_IsFound()
@@ -92,7 +99,10 @@ public sealed class QuarantineMarkerTests
             disk.PowerCut(step);
             using DataDirectory reopened = DataDirectory.Open(disk, Root);
             Assert.Equal(reopened.Identity!.Cluster == coming ? null : Note, reopened.Quarantine.Read());
-            Assert.Equal(reopened.Identity.Cluster == coming, disk.FileExists($"{Root}/before-{coming}/{QuarantineMarker.Name}"));
+            Assert.Equal(
+                reopened.Identity.Cluster == coming,
+                disk.FileExists($"{Root}/before-{coming}/{QuarantineMarker.Name}")
+            );
             Assert.Equal(reopened.Identity.Cluster != coming, reopened.IsOlderCopy);
         }
     }

@@ -10,7 +10,8 @@ public sealed class LargeHistoryTests(ITestOutputHelper output)
     [Fact]
     public void Checker_ManyReadsBesideUnseenWrite_DoesNotTrySubsets()
     {
-        // Only the unseen write explains what the second deletion found. Each read fits before it, and none after the deletion.
+        // Only the unseen write explains what the second deletion found. Each read fits before it, and none after the
+        // deletion.
         List<Operation> history =
         [
             Put(1, "k", "a", 0, 1, 1),
@@ -38,7 +39,10 @@ public sealed class LargeHistoryTests(ITestOutputHelper output)
     public void Checker_HundredThousandOperations_EndsWithinAMinute(bool tellsRevisions, int clients)
     {
         // About 55 % of the operations are writes: 91 unknown ones per thousand writes are 5 % of all.
-        List<Operation> history = SimulatedStore.Draw(new SimulatedLoad(clients, 10, 100_000, 91, tellsRevisions), new Random(7));
+        List<Operation> history = SimulatedStore.Draw(
+            new SimulatedLoad(clients, 10, 100_000, 91, tellsRevisions),
+            new Random(7)
+        );
         int unknown = history.Count(operation => operation.Outcome == OperationOutcome.Unknown);
         Stopwatch clock = Stopwatch.StartNew();
 
@@ -46,8 +50,12 @@ public sealed class LargeHistoryTests(ITestOutputHelper output)
 
         output.WriteLine(
             $"{clients} clients, revisions {(tellsRevisions ? "told" : "not told")}, {unknown} unknown: {result.Verdict} in {clock.ElapsedMilliseconds} "
-            + $"ms, {result.Steps} steps, {result.Pruned} pruned, {GC.GetTotalMemory(false) >> 20} MiB");
-        Assert.True(result.Verdict == Verdict.Linearizable, string.Join("\n\n", result.Violations.Select(violation => violation.Text)));
+                + $"ms, {result.Steps} steps, {result.Pruned} pruned, {GC.GetTotalMemory(false) >> 20} MiB"
+        );
+        Assert.True(
+            result.Verdict == Verdict.Linearizable,
+            string.Join("\n\n", result.Violations.Select(violation => violation.Text))
+        );
         Assert.InRange(unknown, 3_500, 6_500);
         Assert.True(clock.Elapsed < TimeSpan.FromSeconds(60), $"it took {clock.Elapsed}");
     }
@@ -57,9 +65,14 @@ public sealed class LargeHistoryTests(ITestOutputHelper output)
     [InlineData(true)]
     public void Checker_StaleReadInLargeHistory_IsShortenedToFew(bool tellsRevisions)
     {
-        List<Operation> history = SimulatedStore.Draw(new SimulatedLoad(16, 10, 100_000, 91, tellsRevisions), new Random(11));
+        List<Operation> history = SimulatedStore.Draw(
+            new SimulatedLoad(16, 10, 100_000, 91, tellsRevisions),
+            new Random(11)
+        );
         int index = history.FindIndex(70_000, operation => operation is { Kind: OperationKind.Get, Value: not null });
-        Operation old = history.First(operation => operation.Kind == OperationKind.Get && operation.Value is not null && operation.Key == history[index].Key);
+        Operation old = history.First(operation =>
+            operation.Kind == OperationKind.Get && operation.Value is not null && operation.Key == history[index].Key
+        );
         history[index] = history[index] with { Value = old.Value, ModRevision = old.ModRevision };
         Stopwatch clock = Stopwatch.StartNew();
 

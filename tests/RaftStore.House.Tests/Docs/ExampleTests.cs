@@ -3,7 +3,10 @@ using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Docs.Tests;
 
-/// <summary>The examples in Python, Go and JavaScript are the code that the pages show, and they work with TLS and a restricted token.</summary>
+/// <summary>
+/// The examples in Python, Go and JavaScript are the code that the pages show, and they work with TLS and a restricted
+/// token.
+/// </summary>
 public sealed class ExampleTests
 {
     [Theory]
@@ -12,12 +15,15 @@ public sealed class ExampleTests
     [InlineData("javascript", ".mjs")]
     public void Example_Source_IsShownOnAPage(string language, string ending)
     {
-        string pages = string.Concat(Repository.Files(".md").Where(path => path.StartsWith("docs/")).Select(Repository.Read));
+        string pages = string.Concat(
+            Repository.Files(".md").Where(path => path.StartsWith("docs/")).Select(Repository.Read)
+        );
         string[] files = [.. Repository.Files(ending).Where(path => path.StartsWith($"samples/{language}/"))];
 
         Assert.NotEmpty(files);
         Assert.All(files, path =>
-            Assert.True(pages.Contains($"```{language}\n{Repository.Read(path)}```"), $"Copy {path} into its page."));
+            Assert.True(pages.Contains($"```{language}\n{Repository.Read(path)}```"), $"Copy {path} into its page.")
+        );
     }
 
     [Theory]
@@ -30,18 +36,34 @@ public sealed class ExampleTests
         Requires.Programs(tool);
         using TestCluster cluster = await TestCluster.StartSecuredAsync(1);
         NodeClient http = cluster.Nodes[0].Http;
-        await SendAsync(http, HttpMethod.Put, "/v1/auth/roles/demo", """{"permissions":[{"prefix":"demo","access":"readwrite"}]}""");
-        JsonElement token = await SendAsync(http, HttpMethod.Post, "/v1/auth/tokens", """{"name":"demo","roles":["demo"]}""");
+        await SendAsync(
+            http,
+            HttpMethod.Put,
+            "/v1/auth/roles/demo",
+            """{"permissions":[{"prefix":"demo","access":"readwrite"}]}"""
+        );
+        JsonElement token = await SendAsync(
+            http,
+            HttpMethod.Post,
+            "/v1/auth/tokens",
+            """{"name":"demo","roles":["demo"]}"""
+        );
 
         // Nobody listens at the first address, so the examples must fail over.
         string[] environment =
         [
-            "env", $"KVCTL_ENDPOINTS=https://127.0.0.1:1,{http.Address}", $"KVCTL_TOKEN={token.Text("token")}",
-            $"SSL_CERT_FILE={cluster.Certificates!.CaFile}", $"NODE_EXTRA_CA_CERTS={cluster.Certificates.CaFile}",
+            "env",
+            $"KVCTL_ENDPOINTS=https://127.0.0.1:1,{http.Address}",
+            $"KVCTL_TOKEN={token.Text("token")}",
+            $"SSL_CERT_FILE={cluster.Certificates!.CaFile}",
+            $"NODE_EXTRA_CA_CERTS={cluster.Certificates.CaFile}",
         ];
         string[] lockCommand = [.. environment, .. await CommandAsync(tool, "lock", cluster.Directory)];
 
-        using ServerProcess keys = ServerProcess.StartProgram([.. environment, .. await CommandAsync(tool, "keys", cluster.Directory)]);
+        using ServerProcess keys = ServerProcess.StartProgram([
+            .. environment,
+            .. await CommandAsync(tool, "keys", cluster.Directory),
+        ]);
         await ExitsAsync(keys, 0, "get: blue\nswap to green: done\nswap to red: refused\nwatch: put demo/color green");
 
         // Twelve steps take longer than the TTL, so both the holder and the waiter must renew their leases.
@@ -57,12 +79,17 @@ public sealed class ExampleTests
         await ExitsAsync(waiter, 0, "step 1\nreleased the lock");
 
         // Only the new holder has written since, and it has released the lock.
-        JsonElement later = (await http.JsonAsync($"/v1/changes?key=demo-progress&since={revoked.GetProperty("revision").GetRawText()}"))!.Value;
+        JsonElement later = (
+            await http.JsonAsync($"/v1/changes?key=demo-progress&since={revoked.GetProperty("revision").GetRawText()}")
+        )!.Value;
         Assert.Equal(1, later.GetProperty("revisions").GetArrayLength());
         Assert.Equal(0, (await http.JsonAsync("/v1/locks"))!.Value.GetProperty("locks").GetArrayLength());
     }
 
-    /// <summary>The command that runs an example. Go's are built first, because killing <c>go run</c> would leave its child running.</summary>
+    /// <summary>
+    /// The command that runs an example. Go's are built first, because killing <c>go run</c> would leave its child
+    /// running.
+    /// </summary>
     private static async Task<string[]> CommandAsync(string tool, string example, string directory)
     {
         string samples = Path.Combine(Repository.Root, "samples");
@@ -72,8 +99,17 @@ public sealed class ExampleTests
         }
 
         string program = Path.Combine(directory, example);
-        using ServerProcess build = ServerProcess.StartProgram(
-            ["env", "-C", Path.Combine(samples, "go"), "go", "build", "-buildvcs=false", "-o", program, $"./{example}"]);
+        using ServerProcess build = ServerProcess.StartProgram([
+            "env",
+            "-C",
+            Path.Combine(samples, "go"),
+            "go",
+            "build",
+            "-buildvcs=false",
+            "-o",
+            program,
+            $"./{example}",
+        ]);
         Assert.True(await build.ExitCodeAsync(TimeSpan.FromMinutes(10)) == 0, build.Output);
         return [program];
     }

@@ -5,10 +5,12 @@ public sealed class SnippetTests
 {
     /// <summary>The README, the documents, and the readme of each package.</summary>
     public static TheoryData<string> Documents =>
-    [
-        .. Repository.Files(".md").Where(path => !path.StartsWith("src/") || IsOfAPackage(path))
-            .Where(path => Snippets.AreIn(Repository.Read(path))),
-    ];
+        [
+            .. Repository
+                .Files(".md")
+                .Where(path => !path.StartsWith("src/") || IsOfAPackage(path))
+                .Where(path => Snippets.AreIn(Repository.Read(path))),
+        ];
 
     [Theory]
     [MemberData(nameof(Documents))]
@@ -27,10 +29,12 @@ public sealed class SnippetTests
     [InlineData("class Thing { public string Name = null; }", "CS8625")]
     [InlineData("int withoutASemicolon = 1", "CS1002")]
     public void Check_WrongSnippet_NamesItsLine(string code, string error) =>
-        Assert.Contains(Snippets.Check("x", $"# Title\n```csharp\n// Right.\n{code}\n```\n"), line => line.StartsWith("x(4,")
-            && line.Contains(error));
+        Assert.Contains(Snippets.Check("x", $"# Title\n```csharp\n// Right.\n{code}\n```\n"), line =>
+            line.StartsWith("x(4,") && line.Contains(error)
+        );
 
-    private static bool IsOfAPackage(string path) => Repository.Exists($"{Path.GetDirectoryName(path)}/PublicAPI.Shipped.txt");
+    private static bool IsOfAPackage(string path) =>
+        Repository.Exists($"{Path.GetDirectoryName(path)}/PublicAPI.Shipped.txt");
 
     private static void AssertNone(string[] problems) => Assert.True(problems.Length == 0, string.Join('\n', problems));
 }

@@ -39,7 +39,10 @@ public sealed class MutantListTests
         Assert.Equal(7ul, mutants[0].Seed);
         Assert.Null(mutants[0].Test);
         Assert.Equal(new NamedTest("A.Tests", "Line_Lost_IsMissed"), mutants[1].Test);
-        Assert.Equal(new Edit("src/A/One.cs", "Begin();\nEnd();", "Begin();\nif (!Mutant.IsOn(\"lost-line\"))\n    End();"), Assert.Single(mutants[1].Edits));
+        Assert.Equal(
+            new Edit("src/A/One.cs", "Begin();\nEnd();", "Begin();\nif (!Mutant.IsOn(\"lost-line\"))\n    End();"),
+            Assert.Single(mutants[1].Edits)
+        );
     }
 
     [Theory]
@@ -62,7 +65,8 @@ public sealed class MutantListTests
 
         Assert.Equal(
             "int count = Mutant.IsOn(\"off-by-one\") ? 1 : 0;\nBegin();\nif (!Mutant.IsOn(\"lost-line\"))\n    End();\nint count = 0; // another line\n",
-            woven);
+            woven
+        );
     }
 
     [Theory]
@@ -70,7 +74,9 @@ public sealed class MutantListTests
     [InlineData("int count = 0;\nBegin();\nEnd();\nint count = 0;\n", "2 times")]
     public void Weave_OriginalNotFoundOnce_IsRefused(string source, string named)
     {
-        FormatException refusal = Assert.Throws<FormatException>(() => Weaver.Weave("src/A/One.cs", source, MutantList.Parse(Sample, "sample")));
+        FormatException refusal = Assert.Throws<FormatException>(() =>
+            Weaver.Weave("src/A/One.cs", source, MutantList.Parse(Sample, "sample"))
+        );
 
         Assert.Contains(named, refusal.Message);
     }
@@ -80,7 +86,9 @@ public sealed class MutantListTests
     {
         string list = Sample + "\n\n= third\nIt was.\n@@ src/A/One.cs\n-Begin();\n+Mutant.IsOn(\"third\");";
 
-        FormatException refusal = Assert.Throws<FormatException>(() => Weaver.Weave("src/A/One.cs", Source, MutantList.Parse(list, "sample")));
+        FormatException refusal = Assert.Throws<FormatException>(() =>
+            Weaver.Weave("src/A/One.cs", Source, MutantList.Parse(list, "sample"))
+        );
 
         Assert.Contains("change the same lines", refusal.Message);
     }
@@ -122,9 +130,15 @@ public sealed class MutantListTests
     [Fact]
     public void Lists_EveryNamedTest_Exists()
     {
-        foreach (NamedTest test in MutantList.ReadAll(Repository.Root).Select(mutant => mutant.Test).OfType<NamedTest>())
+        foreach (
+            NamedTest test in MutantList.ReadAll(Repository.Root).Select(mutant => mutant.Test).OfType<NamedTest>()
+        )
         {
-            string[] sources = Directory.GetFiles(Path.Combine(Repository.Root, "tests", test.Project), "*.cs", SearchOption.AllDirectories);
+            string[] sources = Directory.GetFiles(
+                Path.Combine(Repository.Root, "tests", test.Project),
+                "*.cs",
+                SearchOption.AllDirectories
+            );
             Assert.Contains(sources, source => Regex.IsMatch(File.ReadAllText(source), $@"\b{test.Name}\("));
         }
     }

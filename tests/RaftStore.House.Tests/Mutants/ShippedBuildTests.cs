@@ -11,18 +11,31 @@ public sealed class ShippedBuildTests
 
     public static TheoryData<string> Libraries => [.. Paths];
 
-    private static IEnumerable<string> Paths => Programs
-        .SelectMany(program => Directory.GetFiles(TestKit.Repository.OutputOf(program), "*.dll"))
-        .Where(IsOurs)
-        .Select(path => Path.GetRelativePath(Repository.Root, path));
+    private static IEnumerable<string> Paths =>
+        Programs
+            .SelectMany(program => Directory.GetFiles(TestKit.Repository.OutputOf(program), "*.dll"))
+            .Where(IsOurs)
+            .Select(path => Path.GetRelativePath(Repository.Root, path));
 
     [Fact]
     public void Libraries_Checked_AreAllShippedOnes()
     {
         string[] names = [.. Paths.Select(path => Path.GetFileNameWithoutExtension(path)).Distinct()];
 
-        string[] expected = ["RaftStore.Raft", "RaftStore.Storage", "RaftStore.Kv", "RaftStore.Node", "RaftStore.Client", "RaftStore.Verification",
-            "RaftStore.Cluster", "RaftStore.Services", "RaftStore.Server", "raftstore", "kvctl"];
+        string[] expected =
+        [
+            "RaftStore.Raft",
+            "RaftStore.Storage",
+            "RaftStore.Kv",
+            "RaftStore.Node",
+            "RaftStore.Client",
+            "RaftStore.Verification",
+            "RaftStore.Cluster",
+            "RaftStore.Services",
+            "RaftStore.Server",
+            "raftstore",
+            "kvctl",
+        ];
         Assert.Empty(expected.Except(names));
     }
 
@@ -59,6 +72,6 @@ public sealed class ShippedBuildTests
         return metadata.TypeDefinitions.Any(type => metadata.GetString(metadata.GetTypeDefinition(type).Name) == name);
     }
 
-    private static bool IsOurs(string path) => Path.GetFileName(path) is { } name
-        && (name.StartsWith("RaftStore.") || name is "raftstore.dll" or "kvctl.dll");
+    private static bool IsOurs(string path) =>
+        Path.GetFileName(path) is { } name && (name.StartsWith("RaftStore.") || name is "raftstore.dll" or "kvctl.dll");
 }

@@ -20,17 +20,31 @@ internal static class AssemblyLoader
                 using PEReader reader = new(new MemoryStream(image));
                 MetadataReader metadata = reader.GetMetadataReader();
 
-                // ArchUnitNET skips types whose names begin with '<'. In an optimized build, those hold the bodies of all async methods.
+                // ArchUnitNET skips types whose names begin with '<'. In an optimized build, those hold the bodies of
+                // all async methods.
                 int names = reader.PEHeaders.MetadataStartOffset + metadata.GetHeapMetadataOffset(HeapIndex.String);
-                foreach (TypeDefinition type in metadata.TypeDefinitions.Select(metadata.GetTypeDefinition).Where(type => type.IsNested))
+                foreach (
+                    TypeDefinition type in metadata
+                        .TypeDefinitions.Select(metadata.GetTypeDefinition)
+                        .Where(type => type.IsNested)
+                )
                 {
                     image.AsSpan(names + MetadataTokens.GetHeapOffset(type.Name), 1).Replace((byte)'<', (byte)'_');
                 }
 
-                File.WriteAllBytes(Path.Combine(directory.FullName, metadata.GetString(metadata.GetAssemblyDefinition().Name) + ".dll"), image);
+                File.WriteAllBytes(
+                    Path.Combine(
+                        directory.FullName,
+                        metadata.GetString(metadata.GetAssemblyDefinition().Name) + ".dll"
+                    ),
+                    image
+                );
             }
 
-            return new ArchLoader().WithoutArchitectureCache().LoadFilteredDirectory(directory.FullName, "*.dll").Build();
+            return new ArchLoader()
+                .WithoutArchitectureCache()
+                .LoadFilteredDirectory(directory.FullName, "*.dll")
+                .Build();
         }
         finally
         {

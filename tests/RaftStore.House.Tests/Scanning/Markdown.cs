@@ -7,15 +7,22 @@ namespace RaftStore.House.Tests.Scanning;
 internal static partial class Markdown
 {
     /// <summary>The targets of its links, except those inside code.</summary>
-    public static IEnumerable<string> Links(string text)
-        => Link().Matches(InlineCode().Replace(WithoutFences(text), string.Empty)).Select(match => match.Groups[1].Value);
+    public static IEnumerable<string> Links(string text) =>
+        Link().Matches(InlineCode().Replace(WithoutFences(text), string.Empty)).Select(match => match.Groups[1].Value);
 
-    /// <summary>Paths of this repository between backticks: texts that begin with one of its directories and are neither patterns nor commands.</summary>
-    public static IEnumerable<string> CodePaths(string text)
-        => InlineCode().Matches(WithoutFences(text)).Select(match => match.Value.Trim('`')).Where(word => RepositoryPath().IsMatch(word));
+    /// <summary>
+    /// Paths of this repository between backticks: texts that begin with one of its directories and are neither
+    /// patterns nor commands.
+    /// </summary>
+    public static IEnumerable<string> CodePaths(string text) =>
+        InlineCode()
+            .Matches(WithoutFences(text))
+            .Select(match => match.Value.Trim('`'))
+            .Where(word => RepositoryPath().IsMatch(word));
 
     /// <summary>The names of documents mentioned in any text, without their directories.</summary>
-    public static IEnumerable<string> DocumentNames(string text) => DocumentName().Matches(text).Select(match => match.Value);
+    public static IEnumerable<string> DocumentNames(string text) =>
+        DocumentName().Matches(text).Select(match => match.Value);
 
     /// <summary>The anchors of its headings, as code hosts create them.</summary>
     public static IReadOnlySet<string> Anchors(string text)

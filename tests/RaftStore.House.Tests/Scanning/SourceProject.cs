@@ -9,7 +9,9 @@ internal sealed class SourceProject(string name, string xml)
 
     public static IReadOnlyList<SourceProject> All { get; } =
     [
-        .. Repository.Files(".csproj").Where(path => path.StartsWith("src/"))
+        .. Repository
+            .Files(".csproj")
+            .Where(path => path.StartsWith("src/"))
             .Select(path => new SourceProject(Path.GetFileNameWithoutExtension(path), Repository.Read(path))),
     ];
 
@@ -20,8 +22,12 @@ internal sealed class SourceProject(string name, string xml)
     public string RootNamespace => Property("RootNamespace") ?? name;
 
     /// <summary>The names of the projects that it refers to directly.</summary>
-    public IEnumerable<string> References => _file.Descendants("ProjectReference")
-        .Select(reference => Path.GetFileNameWithoutExtension(((string)reference.Attribute("Include")!).Replace('\\', '/')));
+    public IEnumerable<string> References =>
+        _file
+            .Descendants("ProjectReference")
+            .Select(reference =>
+                Path.GetFileNameWithoutExtension(((string)reference.Attribute("Include")!).Replace('\\', '/'))
+            );
 
     private string? Property(string property) => _file.Descendants(property).FirstOrDefault()?.Value;
 }

@@ -17,7 +17,15 @@ public sealed class S3BackupTests : IDisposable
     private const string Target = $"s3://{S3Server.Bucket}/prod/east";
 
     /// <summary>Without these flags, a test that runs across a full hour would keep one more backup.</summary>
-    private static readonly string[] OnlyTheNewest = ["--backup-keep-hourly", "0", "--backup-keep-daily", "0", "--backup-keep-weekly", "0"];
+    private static readonly string[] OnlyTheNewest =
+    [
+        "--backup-keep-hourly",
+        "0",
+        "--backup-keep-daily",
+        "0",
+        "--backup-keep-weekly",
+        "0",
+    ];
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-restore-");
 
@@ -33,7 +41,17 @@ public sealed class S3BackupTests : IDisposable
         using S3Server s3 = new(program);
         await s3.StartAsync();
         string key = await KeyFileAsync();
-        string[] flags = [.. Flags(s3), .. OnlyTheNewest, "--backup-key-file", key, "--backup-keep", "2", "--backup-interval", "10s"];
+        string[] flags =
+        [
+            .. Flags(s3),
+            .. OnlyTheNewest,
+            "--backup-key-file",
+            key,
+            "--backup-keep",
+            "2",
+            "--backup-interval",
+            "10s",
+        ];
         using TestCluster cluster = await TestCluster.StartAsync(3, flags);
         using RaftStoreClient client = Connect(cluster.Nodes);
 
@@ -60,10 +78,24 @@ public sealed class S3BackupTests : IDisposable
         Array.ForEach(Directory.GetDirectories(cluster.Directory), data => Directory.Delete(data, recursive: true));
         string[] source = [Target, "--s3-endpoint", s3.Endpoint, "--key-file", key];
         Assert.DoesNotContain("gap", await KvctlAsync(["verify", .. source]));
-        Assert.Contains($"restored revision {good} ", await KvctlAsync(["restore", .. source, "--time", time, "--data", $"{_directory}/by-time"]));
+        Assert.Contains(
+            $"restored revision {good} ",
+            await KvctlAsync(["restore", .. source, "--time", time, "--data", $"{_directory}/by-time"])
+        );
         using TestCluster restored = new(1, flags);
         TestNode only = restored.Nodes[0];
-        await KvctlAsync(["restore", .. source, "--revision", $"{mistake - 1}", "--data", only.DataPath, "--name", only.Name, "--peer", only.PeerAddress]);
+        await KvctlAsync([
+            "restore",
+            .. source,
+            "--revision",
+            $"{mistake - 1}",
+            "--data",
+            only.DataPath,
+            "--name",
+            only.Name,
+            "--peer",
+            only.PeerAddress,
+        ]);
         string before = await KvctlAsync(["list", .. source]);
         only.Start();
         await restored.AllReadyAsync();
@@ -82,11 +114,15 @@ public sealed class S3BackupTests : IDisposable
     {
         using S3Server s3 = new(program);
         string key = await KeyFileAsync();
-        using TestCluster cluster = await TestCluster.StartAsync(1, [.. Flags(s3), "--backup-key-file", key, "--backup-rate", "64MiB"]);
+        using TestCluster cluster = await TestCluster.StartAsync(
+            1,
+            [.. Flags(s3), "--backup-key-file", key, "--backup-rate", "64MiB"]
+        );
         using RaftStoreClient client = Connect(cluster.Nodes);
         TestNode node = cluster.Nodes[0];
 
-        // The target is down meanwhile, so the first backup has all keys. The later changes need a multipart upload too.
+        // The target is down meanwhile, so the first backup has all keys. The later changes need a multipart upload
+        // too.
         await PutManyAsync(client, "backup/", count: 1_000_000);
         (long idleBytes, long peakBytes) = (await ResidentBytesAsync(), 0);
         await s3.StartAsync();
@@ -107,9 +143,20 @@ public sealed class S3BackupTests : IDisposable
         TestNode only = restored.Nodes[0];
         string[] source = [Target, "--s3-endpoint", s3.Endpoint, "--key-file", key];
         string verified = await KvctlAsync(["verify", .. source]);
-        string output = await KvctlAsync(["restore", .. source, "--data", only.DataPath, "--name", only.Name, "--peer", only.PeerAddress]);
-        TestContext.Current.TestOutputHelper!.WriteLine($"a backup of {backupBytes >> 20} MiB took the node from {idleBytes >> 20} to {peakBytes >> 20} MiB\n"
-            + $"{node.Output.Split('\n').First(line => line.Contains("is verified"))}\n{verified}\n{output}");
+        string output = await KvctlAsync([
+            "restore",
+            .. source,
+            "--data",
+            only.DataPath,
+            "--name",
+            only.Name,
+            "--peer",
+            only.PeerAddress,
+        ]);
+        TestContext.Current.TestOutputHelper!.WriteLine(
+            $"a backup of {backupBytes >> 20} MiB took the node from {idleBytes >> 20} to {peakBytes >> 20} MiB\n"
+                + $"{node.Output.Split('\n').First(line => line.Contains("is verified"))}\n{verified}\n{output}"
+        );
         only.Start();
         await restored.AllReadyAsync();
 
@@ -118,7 +165,8 @@ public sealed class S3BackupTests : IDisposable
         Assert.Equal(expected, await DigestAsync(again));
         Assert.InRange(peakBytes - idleBytes, long.MinValue, backupBytes / 3);
 
-        async Task<long> ResidentBytesAsync() => (await client.Maintenance.StatusAsync(node.ClientUrl)).Memory!.UsedBytes;
+        async Task<long> ResidentBytesAsync() =>
+            (await client.Maintenance.StatusAsync(node.ClientUrl)).Memory!.UsedBytes;
     }
 
     [Theory]
@@ -139,7 +187,13 @@ public sealed class S3BackupTests : IDisposable
 
         // Another key makes the node take a backup, and prune.
         await cluster.Nodes[0].StopAsync();
-        using ServerProcess node = ServerProcess.Start([.. cluster.Nodes[0].Arguments, "--backup-keep", "1", "--backup-key-file", await KeyFileAsync()]);
+        using ServerProcess node = ServerProcess.Start([
+            .. cluster.Nodes[0].Arguments,
+            "--backup-keep",
+            "1",
+            "--backup-key-file",
+            await KeyFileAsync(),
+        ]);
 
         await Eventually.HoldsAsync("the old changes are deleted", () => CountChanges() <= 10, () => node.Output);
 
@@ -159,7 +213,12 @@ public sealed class S3BackupTests : IDisposable
 
         s3.Signal(fault == "hangs" ? Signals.Stop : Signals.Kill);
         long last = await PutUntilEveryNodeFailsAsync(cluster, client);
-        string table = await Programs.RunAsync([.. Programs.Kvctl, "status", "--endpoints", cluster.Nodes[0].ClientAddress]);
+        string table = await Programs.RunAsync([
+            .. Programs.Kvctl,
+            "status",
+            "--endpoints",
+            cluster.Nodes[0].ClientAddress,
+        ]);
         Assert.Equal(3, table.Split('\n').Count(line => line.Contains("warning: backups")));
         if (fault == "hangs")
         {
@@ -171,7 +230,10 @@ public sealed class S3BackupTests : IDisposable
         }
 
         await StatusAsync(cluster, client, status => status.ArchivedRevision >= last && status.LastError is null);
-        Assert.Contains($"restorable: revisions 1 to {last},", await KvctlAsync("verify", Target, "--s3-endpoint", s3.Endpoint));
+        Assert.Contains(
+            $"restorable: revisions 1 to {last},",
+            await KvctlAsync("verify", Target, "--s3-endpoint", s3.Endpoint)
+        );
     }
 
     // Defect: the SDK waited for the body on a thread that also serves the sockets of clients.
@@ -180,7 +242,13 @@ public sealed class S3BackupTests : IDisposable
     {
         using TcpListener target = new(IPAddress.Loopback, Ports.Next());
         target.Start();
-        using TestCluster cluster = new(1, "--backup-to", Target, "--backup-s3-endpoint", $"http://{target.LocalEndpoint}");
+        using TestCluster cluster = new(
+            1,
+            "--backup-to",
+            Target,
+            "--backup-s3-endpoint",
+            $"http://{target.LocalEndpoint}"
+        );
         cluster.Nodes[0].Start(["env", "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b"]);
         await cluster.AllReadyAsync();
 
@@ -209,8 +277,12 @@ public sealed class S3BackupTests : IDisposable
         {
             await s3.StartAsync();
             string[] source = kind == "s3" ? [Target, "--s3-endpoint", s3.Endpoint] : [s3.BucketPath];
-            string[] flags = kind == "s3" ? Flags(s3) : ["--backup-to", s3.BucketPath, "--backup-archive-interval", "200ms"];
-            using TestCluster cluster = await TestCluster.StartAsync(3, [.. flags, .. OnlyTheNewest, "--backup-interval", "2s", "--backup-keep", "1"]);
+            string[] flags =
+                kind == "s3" ? Flags(s3) : ["--backup-to", s3.BucketPath, "--backup-archive-interval", "200ms"];
+            using TestCluster cluster = await TestCluster.StartAsync(
+                3,
+                [.. flags, .. OnlyTheNewest, "--backup-interval", "2s", "--backup-keep", "1"]
+            );
             using RaftStoreClient client = Connect(cluster.Nodes);
             await StatusAsync(cluster, client, status => status.Backups.Count > 0);
 
@@ -240,8 +312,16 @@ public sealed class S3BackupTests : IDisposable
         using S3Server s3 = new(program);
         await s3.StartAsync();
 
-        (int code, string output) = await Programs.TryRunAsync(
-            ["env", "AWS_SECRET_ACCESS_KEY=wrong", .. Programs.Kvctl, "backup", "list", Target, "--s3-endpoint", s3.Endpoint]);
+        (int code, string output) = await Programs.TryRunAsync([
+            "env",
+            "AWS_SECRET_ACCESS_KEY=wrong",
+            .. Programs.Kvctl,
+            "backup",
+            "list",
+            Target,
+            "--s3-endpoint",
+            s3.Endpoint,
+        ]);
 
         Assert.Contains("403 SignatureDoesNotMatch", output);
         Assert.Equal(4, code);
@@ -265,7 +345,9 @@ public sealed class S3BackupTests : IDisposable
         for (int i = 0; i < 5; i++)
         {
             long revision = await PutAsync(client, $"{i}/", count: 2);
-            await StatusAsync(cluster, client, status => status.ArchivedRevision >= revision && status.LastError is null);
+            await StatusAsync(cluster, client, status =>
+                status.ArchivedRevision >= revision && status.LastError is null
+            );
         }
 
         cluster.Nodes[0].Kill();
@@ -294,23 +376,45 @@ public sealed class S3BackupTests : IDisposable
 
         // The running node gives up the deleted backup, and says so in the newest manifest.
         Array.ForEach([.. Paths("snapshots"), .. Paths("changes")], bucket.Delete);
-        await StatusAsync(cluster, client, status => status is { LastError: null, Backups: [var only] } && only.Revision == last);
+        await StatusAsync(cluster, client, status =>
+            status is { LastError: null, Backups: [var only] } && only.Revision == last
+        );
         cluster.Nodes[0].Kill();
-        string[] paths = [$"{id}/manifest", .. Paths("snapshots"), .. Paths("changes")], source = [Target, "--s3-endpoint", s3.Endpoint];
+        string[] paths = [$"{id}/manifest", .. Paths("snapshots"), .. Paths("changes")],
+            source = [Target, "--s3-endpoint", s3.Endpoint];
 
         Array.ForEach(paths, bucket.Delete);
-        Assert.Contains("--s3-version-at", (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "list", .. source])).Output);
+        Assert.Contains(
+            "--s3-version-at",
+            (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "list", .. source])).Output
+        );
         Assert.Contains($"revisions 1 to {last},", await KvctlAsync(["verify", .. source, "--s3-version-at", "now"]));
-        Assert.Contains(": 1 key", await KvctlAsync(["restore", .. source, "--s3-version-at", "now", "--revision", "2", "--data", $"{_directory}/early"]));
+        Assert.Contains(
+            ": 1 key",
+            await KvctlAsync([
+                "restore",
+                .. source,
+                "--s3-version-at",
+                "now",
+                "--revision",
+                "2",
+                "--data",
+                $"{_directory}/early",
+            ])
+        );
 
         // A server may round the time of a version down to a second.
         string before = DateTime.UtcNow.ToString("O", CultureInfo.InvariantCulture);
         await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
         Array.ForEach(paths, path => bucket.Write(path, sink => sink("ransom"u8)));
         Assert.NotEqual(0, (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "verify", .. source])).Code);
-        Assert.Contains(": 10 keys", await KvctlAsync(["restore", .. source, "--s3-version-at", before, "--data", $"{_directory}/data"]));
+        Assert.Contains(
+            ": 10 keys",
+            await KvctlAsync(["restore", .. source, "--s3-version-at", before, "--data", $"{_directory}/data"])
+        );
 
-        IEnumerable<string> Paths(string folder) => bucket.List($"{id}/{folder}", "", "z").Select(file => $"{id}/{folder}/{file.Name}");
+        IEnumerable<string> Paths(string folder) =>
+            bucket.List($"{id}/{folder}", "", "z").Select(file => $"{id}/{folder}/{file.Name}");
     }
 
     [Theory]
@@ -342,7 +446,8 @@ public sealed class S3BackupTests : IDisposable
 
         foreach (int size in (int[])[0, 1, 256 << 10, (256 << 10) + 1, 9 << 20])
         {
-            byte[] written = RandomNumberGenerator.GetBytes(size), read = new byte[size + 1];
+            byte[] written = RandomNumberGenerator.GetBytes(size),
+                read = new byte[size + 1];
             bucket.Write("a/file", sink => sink(written));
             using IReadableFile file = bucket.Open("a/file");
             Assert.True(written.AsSpan().SequenceEqual(read.AsSpan(0, file.Read(0, read))), $"{size} bytes");
@@ -361,8 +466,14 @@ public sealed class S3BackupTests : IDisposable
         await File.WriteAllTextAsync($"{_directory}/token", issuer.Issue());
         string[] pod =
         [
-            "env", "-u", "AWS_ACCESS_KEY_ID", "-u", "AWS_SECRET_ACCESS_KEY", $"AWS_WEB_IDENTITY_TOKEN_FILE={_directory}/token",
-            $"AWS_ROLE_ARN={Regex.Match(s3.Output, @"arn:minio:\S+").Value}", $"AWS_ENDPOINT_URL_STS={s3.Endpoint}",
+            "env",
+            "-u",
+            "AWS_ACCESS_KEY_ID",
+            "-u",
+            "AWS_SECRET_ACCESS_KEY",
+            $"AWS_WEB_IDENTITY_TOKEN_FILE={_directory}/token",
+            $"AWS_ROLE_ARN={Regex.Match(s3.Output, @"arn:minio:\S+").Value}",
+            $"AWS_ENDPOINT_URL_STS={s3.Endpoint}",
         ];
         using TestCluster cluster = new(1, Flags(s3));
         cluster.Nodes[0].Start(pod);
@@ -380,12 +491,20 @@ public sealed class S3BackupTests : IDisposable
     private static S3Target Open(S3Server s3, DateTime? versionAt = null) =>
         new(S3Server.Bucket, "prod/east/", new Uri(s3.Endpoint), CancellationToken.None, versionAt);
 
-    private static string[] Flags(S3Server s3) => ["--backup-to", Target, "--backup-s3-endpoint", s3.Endpoint, "--backup-archive-interval", "200ms"];
+    private static string[] Flags(S3Server s3) =>
+        ["--backup-to", Target, "--backup-s3-endpoint", s3.Endpoint, "--backup-archive-interval", "200ms"];
 
     private static RaftStoreClient Connect(IEnumerable<TestNode> nodes) =>
-        new(new RaftStoreClientOptions { Endpoints = [.. nodes.Select(node => node.ClientUrl)], Timeout = TimeSpan.FromSeconds(20) });
+        new(
+            new RaftStoreClientOptions
+            {
+                Endpoints = [.. nodes.Select(node => node.ClientUrl)],
+                Timeout = TimeSpan.FromSeconds(20),
+            }
+        );
 
-    private static Task<string> KvctlAsync(params string[] arguments) => Programs.RunAsync([.. Programs.Kvctl, "backup", .. arguments]);
+    private static Task<string> KvctlAsync(params string[] arguments) =>
+        Programs.RunAsync([.. Programs.Kvctl, "backup", .. arguments]);
 
     /// <returns>The last revision.</returns>
     private static async Task<long> PutAsync(RaftStoreClient client, string prefix, int count, int valueBytes = 100)
@@ -393,7 +512,12 @@ public sealed class S3BackupTests : IDisposable
         long revision = 0;
         for (int i = 0; i < count; i++)
         {
-            revision = (await client.PutAsync(Encoding.UTF8.GetBytes($"{prefix}{i}"), RandomNumberGenerator.GetBytes(valueBytes))).Revision;
+            revision = (
+                await client.PutAsync(
+                    Encoding.UTF8.GetBytes($"{prefix}{i}"),
+                    RandomNumberGenerator.GetBytes(valueBytes)
+                )
+            ).Revision;
         }
 
         return revision;
@@ -403,12 +527,16 @@ public sealed class S3BackupTests : IDisposable
     /// <returns>The last revision.</returns>
     private static async Task<long> PutManyAsync(RaftStoreClient client, string prefix, int count)
     {
-        await Parallel.ForEachAsync(Enumerable.Range(0, count).Chunk(100), new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (numbers, token) =>
-        {
-            TxnBuilder puts = client.Txn();
-            Array.ForEach(numbers, i => puts.Put($"{prefix}{i}", RandomNumberGenerator.GetBytes(256)));
-            await puts.CommitAsync(token);
-        });
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, count).Chunk(100),
+            new ParallelOptions { MaxDegreeOfParallelism = 8 },
+            async (numbers, token) =>
+            {
+                TxnBuilder puts = client.Txn();
+                Array.ForEach(numbers, i => puts.Put($"{prefix}{i}", RandomNumberGenerator.GetBytes(256)));
+                await puts.CommitAsync(token);
+            }
+        );
         return (await client.ListPageAsync(KeyRange.All, new ListOptions { Limit = 1 })).Revision;
     }
 
@@ -430,9 +558,14 @@ public sealed class S3BackupTests : IDisposable
         return last;
     }
 
-    private static IAsyncEnumerable<string> Items(RaftStoreClient client) => client.ListPagesAsync(KeyRange.All).SelectMany(page => page.Entries)
-        .Select(item => $"{Convert.ToHexString(item.Key.Span)} {Convert.ToHexString(SHA256.HashData(item.Value.Span))} "
-            + $"{item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease}");
+    private static IAsyncEnumerable<string> Items(RaftStoreClient client) =>
+        client
+            .ListPagesAsync(KeyRange.All)
+            .SelectMany(page => page.Entries)
+            .Select(item =>
+                $"{Convert.ToHexString(item.Key.Span)} {Convert.ToHexString(SHA256.HashData(item.Value.Span))} "
+                + $"{item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease}"
+            );
 
     private static async Task<string> DigestAsync(RaftStoreClient client)
     {
@@ -450,8 +583,9 @@ public sealed class S3BackupTests : IDisposable
     {
         foreach (TestNode node in cluster.Nodes.Where(node => node.IsRunning))
         {
-            await cluster.HoldsAsync($"{node.Name} reports the backups",
-                async () => holds(await client.Maintenance.BackupsAsync(node.ClientUrl)));
+            await cluster.HoldsAsync($"{node.Name} reports the backups", async () =>
+                holds(await client.Maintenance.BackupsAsync(node.ClientUrl))
+            );
         }
     }
 

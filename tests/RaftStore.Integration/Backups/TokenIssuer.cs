@@ -5,7 +5,9 @@ using System.Text;
 
 namespace RaftStore.Integration.Backups;
 
-/// <summary>Signs tokens like those of a Kubernetes service account, and publishes its key through OpenID Connect discovery.</summary>
+/// <summary>
+/// Signs tokens like those of a Kubernetes service account, and publishes its key through OpenID Connect discovery.
+/// </summary>
 internal sealed class TokenIssuer : IDisposable
 {
     private const string Audience = "sts.amazonaws.com";
@@ -23,16 +25,21 @@ internal sealed class TokenIssuer : IDisposable
 
     /// <summary>Makes MinIO give a role to anybody with a token.</summary>
     public string[] MinioVariables =>
-    [
-        $"MINIO_IDENTITY_OPENID_CONFIG_URL={_url}/.well-known/openid-configuration", $"MINIO_IDENTITY_OPENID_CLIENT_ID={Audience}",
-        "MINIO_IDENTITY_OPENID_ROLE_POLICY=readwrite",
-    ];
+        [
+            $"MINIO_IDENTITY_OPENID_CONFIG_URL={_url}/.well-known/openid-configuration",
+            $"MINIO_IDENTITY_OPENID_CLIENT_ID={Audience}",
+            "MINIO_IDENTITY_OPENID_ROLE_POLICY=readwrite",
+        ];
 
     public string Issue(string audience = Audience)
     {
         long expiry = DateTimeOffset.UtcNow.AddHours(1).ToUnixTimeSeconds();
-        string signed = Encode("""{"alg":"RS256","kid":"1"}""") + "."
-            + Encode($$"""{"iss":"{{_url}}","sub":"system:serviceaccount:default:raftstore","aud":["{{audience}}"],"exp":{{expiry}}}""");
+        string signed =
+            Encode("""{"alg":"RS256","kid":"1"}""")
+            + "."
+            + Encode(
+                $$"""{"iss":"{{_url}}","sub":"system:serviceaccount:default:raftstore","aud":["{{audience}}"],"exp":{{expiry}}}"""
+            );
         return $"{signed}.{Base64Url.EncodeToString(_key.SignData(Encoding.UTF8.GetBytes(signed), HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1))}";
 
         static string Encode(string json) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json));
@@ -49,7 +56,8 @@ internal sealed class TokenIssuer : IDisposable
     {
         string modulus = Base64Url.EncodeToString(_key.ExportParameters(includePrivateParameters: false).Modulus);
         byte[] document = Encoding.UTF8.GetBytes(
-            $$"""{"issuer":"{{_url}}","jwks_uri":"{{_url}}/keys","keys":[{"kty":"RSA","kid":"1","alg":"RS256","e":"AQAB","n":"{{modulus}}"}]}""");
+            $$"""{"issuer":"{{_url}}","jwks_uri":"{{_url}}/keys","keys":[{"kty":"RSA","kid":"1","alg":"RS256","e":"AQAB","n":"{{modulus}}"}]}"""
+        );
         while (_listener.IsListening)
         {
             (await _listener.GetContextAsync()).Response.Close(document, willBlock: false);

@@ -2,7 +2,9 @@ using RaftStore.TestKit.Conversations;
 
 namespace RaftStore.Integration.Conversations;
 
-/// <summary>The long run of <see cref="ConversationFuzzer"/>. It has three nodes, so that followers are hit too.</summary>
+/// <summary>
+/// The long run of <see cref="ConversationFuzzer"/>. It has three nodes, so that followers are hit too.
+/// </summary>
 public sealed class ConversationTests(ITestOutputHelper output)
 {
     [Fact]

@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace RaftStore.Integration.Costs;
 
-/// <summary>Climbs towards the requests that cost most for their size. It keeps the worst of each kind, so that one fault does not hide the others.</summary>
+/// <summary>
+/// Climbs towards the requests that cost most for their size. It keeps the worst of each kind, so that one fault does
+/// not hide the others.
+/// </summary>
 internal sealed class CostSearch(TrialRunner runner, int seed, Action<string> report)
 {
     /// <summary>Most requests need no new store, so several run on each.</summary>
@@ -14,7 +17,9 @@ internal sealed class CostSearch(TrialRunner runner, int seed, Action<string> re
     /// <summary>The worst trial of each kind, worst first. A score above 1 has been confirmed.</summary>
     public IEnumerable<Trial> Worst => _worst.Values.OrderByDescending(trial => trial.Score);
 
-    /// <summary>Draws random scenarios for the first half of the time, and mostly varies the worst ones afterwards.</summary>
+    /// <summary>
+    /// Draws random scenarios for the first half of the time, and mostly varies the worst ones afterwards.
+    /// </summary>
     public async Task SearchAsync(TimeSpan time)
     {
         RandomScenarios scenarios = new(_random);
@@ -28,8 +33,15 @@ internal sealed class CostSearch(TrialRunner runner, int seed, Action<string> re
             Scenario store = scenarios.NewStore();
             for (int step = 0; step < RequestsPerStore && parent is not { Score: > 1 }; step++)
             {
-                Trial[] trials = await KeepAsync(parent is null ? scenarios.NewRequest(store) : scenarios.Vary(parent.Scenario, changesStore: step % 2 == 0));
-                parent = parent is not null && trials[(int)parent.Resource] is var child && child.Score > parent.Score ? child : parent;
+                Trial[] trials = await KeepAsync(
+                    parent is null
+                        ? scenarios.NewRequest(store)
+                        : scenarios.Vary(parent.Scenario, changesStore: step % 2 == 0)
+                );
+                parent =
+                    parent is not null && trials[(int)parent.Resource] is var child && child.Score > parent.Score
+                        ? child
+                        : parent;
             }
 
             if (clock.Elapsed >= nextReport)
@@ -40,7 +52,10 @@ internal sealed class CostSearch(TrialRunner runner, int seed, Action<string> re
         }
     }
 
-    /// <summary>Removes factors and then makes them smaller, as long as the request stays above its bound or, if it is below, nearly as expensive.</summary>
+    /// <summary>
+    /// Removes factors and then makes them smaller, as long as the request stays above its bound or, if it is below,
+    /// nearly as expensive.
+    /// </summary>
     public async Task<Trial> ShrinkAsync(Trial trial, TimeSpan time)
     {
         double threshold = trial.Score > 1 ? 1 : trial.Score * 0.75;
@@ -53,7 +68,11 @@ internal sealed class CostSearch(TrialRunner runner, int seed, Action<string> re
                 Scenario smaller = trial.Scenario.With(factor, trial.Scenario[factor] / divisor);
                 if (smaller.IsValid && (divisor == int.MaxValue || smaller.Has(factor)))
                 {
-                    Trial tried = await runner.ConfirmAsync(await runner.RunAsync(smaller, trial.Resource), threshold, repeats: 1);
+                    Trial tried = await runner.ConfirmAsync(
+                        await runner.RunAsync(smaller, trial.Resource),
+                        threshold,
+                        repeats: 1
+                    );
                     trial = tried.Score > threshold ? tried : trial;
                 }
             }

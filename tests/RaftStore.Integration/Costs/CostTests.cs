@@ -2,7 +2,9 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Integration.Costs;
 
-/// <summary>No request may take much more than its size and its metered cost explain. docs/verification.md describes the search.</summary>
+/// <summary>
+/// No request may take much more than its size and its metered cost explain. docs/verification.md describes the search.
+/// </summary>
 public sealed class CostTests(ITestOutputHelper output)
 {
     /// <summary>Half the default, which keeps each admitted request short.</summary>
@@ -12,18 +14,23 @@ public sealed class CostTests(ITestOutputHelper output)
     private const int MaxShrunk = 4;
 
     /// <summary>Small scenarios that once took far more than their size, or that <c>SCENARIO</c> names.</summary>
-    public static TheoryData<string> Known => Environment.GetEnvironmentVariable("SCENARIO") is { } text ? [.. text.Split(';')] :
-    [
-        "Txn Keys=16384 Compares=128 Puts=1 RangeKeys=16384",
-        "Txn Keys=4096 Prefixes=2 LeasedKeys=4096 Puts=512 WithLease=1",
-        "Delete Keys=128 RangeKeys=16384 Watches=4096 DistinctWatches=1",
-    ];
+    public static TheoryData<string> Known =>
+        Environment.GetEnvironmentVariable("SCENARIO") is { } text
+            ? [.. text.Split(';')]
+            :
+            [
+                "Txn Keys=16384 Compares=128 Puts=1 RangeKeys=16384",
+                "Txn Keys=4096 Prefixes=2 LeasedKeys=4096 Puts=512 WithLease=1",
+                "Delete Keys=128 RangeKeys=16384 Watches=4096 DistinctWatches=1",
+            ];
 
     [Theory]
     [MemberData(nameof(Known))]
     public async Task KnownRequest_OnRealNodes_StaysWithinItsBounds(string scenario)
     {
-        using TrialRunner runner = new(Environment.GetEnvironmentVariable("SCENARIO") is null ? 20_000 : SearchCostLimit);
+        using TrialRunner runner = new(
+            Environment.GetEnvironmentVariable("SCENARIO") is null ? 20_000 : SearchCostLimit
+        );
         List<Trial> trials = [];
         foreach (Trial trial in await runner.RunAsync(Scenario.Parse(scenario)))
         {
@@ -37,19 +44,39 @@ public sealed class CostTests(ITestOutputHelper output)
     [Fact]
     public async Task Writes_OnAMillionMostlyDeletedKeys_HoldUpOthersForAtMostTwoSecondsOfCpu()
     {
-        const int Keys = 1_000_000, Gap = 4000;
+        const int Keys = 1_000_000,
+            Gap = 4000;
         using MeteredCluster cluster = new(Kv.KvLimits.Default.MaxRequestCost, maxMemory: "4GiB");
         await cluster.StartAsync();
         AccountClient root = cluster.Root;
-        await root.WriteAsync(Enumerable.Range(0, Keys).Select(key => Operations.Put($"t/{key:D7}", new byte[16])), bytesEach: 64);
+        await root.WriteAsync(
+            Enumerable.Range(0, Keys).Select(key => Operations.Put($"t/{key:D7}", new byte[16])),
+            bytesEach: 64
+        );
         long filled = (await root.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Key(0) })).Header!.Revision;
-        Compare compare = new() { Key = Key(0), RangeEnd = Key(Keys), Result = CompareResult.Greater };
+        Compare compare = new()
+        {
+            Key = Key(0),
+            RangeEnd = Key(Keys),
+            Result = CompareResult.Greater,
+        };
         RequestOp compares = new() { RequestTxn = new() { Compare = [.. Enumerable.Repeat(compare, 10)] } };
-        RequestOp read = new() { RequestRange = new() { Key = Key(0), RangeEnd = Key(Keys), Limit = 1, SortTarget = SortTarget.Value } };
+        RequestOp read = new()
+        {
+            RequestRange = new()
+            {
+                Key = Key(0),
+                RangeEnd = Key(Keys),
+                Limit = 1,
+                SortTarget = SortTarget.Value,
+            },
+        };
         (string Name, bool IsAccepted, Func<Task> Send)[] writes =
         [
             ("compare all keys", false, () => TransactAsync([compares])),
-            ("delete most keys", true, () => TransactAsync(Enumerable.Range(0, Keys / Gap).Select(i => Delete((i * Gap) + 1, (i + 1) * Gap)))),
+            ("delete most keys", true, () =>
+                TransactAsync(Enumerable.Range(0, Keys / Gap).Select(i => Delete((i * Gap) + 1, (i + 1) * Gap)))
+            ),
             ("compare 1,190 times", true, () => TransactAsync(Enumerable.Repeat(compares, 119))),
             ("compare 5,900 times", false, () => TransactAsync(Enumerable.Repeat(compares, 590))),
             ("sort 5,900 times", true, () => TransactAsync(Enumerable.Repeat(read, 5900))),
@@ -74,23 +101,38 @@ public sealed class CostTests(ITestOutputHelper output)
         Assert.Empty(failures);
 
         static ReadOnlyMemory<byte> Key(int number) => EtcdCaller.Bytes($"t/{number:D7}");
-        static RequestOp Delete(int start, int end) => new() { RequestDeleteRange = new() { Key = Key(start), RangeEnd = Key(end) } };
-        Task RevertAsync(string prefix) => root.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={prefix}", new { to = $"{filled}" });
+        static RequestOp Delete(int start, int end) =>
+            new()
+            {
+                RequestDeleteRange = new() { Key = Key(start), RangeEnd = Key(end) },
+            };
+        Task RevertAsync(string prefix) =>
+            root.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={prefix}", new { to = $"{filled}" });
         Task TransactAsync(IEnumerable<RequestOp> operations) =>
-            root.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = Operations.Nest([.. operations, Operations.Put("written", new byte[1])]) });
+            root.CallAsync(
+                EtcdMethods.Txn,
+                new TxnRequest { Success = Operations.Nest([.. operations, Operations.Put("written", new byte[1])]) }
+            );
 
         async Task CompactAsync()
         {
-            long revision = (await root.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Key(0) })).Header!.Revision;
+            long revision = (await root.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Key(0) }))
+                .Header!
+                .Revision;
             await root.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision });
-            await Eventually.HoldsAsync("the million deletes are dropped", async () => (await root.MetricsAsync())["raftstore_quota_history_bytes"] < 64 << 20);
+            await Eventually.HoldsAsync("the million deletes are dropped", async () =>
+                (await root.MetricsAsync())["raftstore_quota_history_bytes"] < 64 << 20
+            );
         }
     }
 
     [Fact]
     public async Task RandomRequests_OnRealNodes_StayWithinTheirBounds()
     {
-        Assert.SkipUnless(Environment.GetEnvironmentVariable("SCENARIO") is null, "SCENARIO names the requests to measure.");
+        Assert.SkipUnless(
+            Environment.GetEnvironmentVariable("SCENARIO") is null,
+            "SCENARIO names the requests to measure."
+        );
         (int seed, TimeSpan time) = (Knobs.Seed, TimeSpan.FromSeconds(Knobs.Number("SEARCH_SECONDS") ?? 300));
         using TrialRunner runner = new(SearchCostLimit);
         CostSearch search = new(runner, seed, output.WriteLine);
@@ -104,11 +146,21 @@ public sealed class CostTests(ITestOutputHelper output)
             shrunk.Add(await search.ShrinkAsync(trial, time * 0.25 / worst.Length));
         }
 
-        output.WriteLine($"SEED={seed}: {runner.Runs} requests. Deleting a key takes {runner.KeyMs * 1000:F1} µs. The worst for each resource:");
+        output.WriteLine(
+            $"SEED={seed}: {runner.Runs} requests. Deleting a key takes {runner.KeyMs * 1000:F1} µs. The worst for each resource:"
+        );
         output.WriteLine(string.Join('\n', search.Worst.DistinctBy(trial => trial.Resource)));
         output.WriteLine($"Shrunk:\n{string.Join('\n', shrunk)}");
-        Assert.True(found.Length == 0, $"SEED={seed}. Repeat one with SCENARIO='…':\n{string.Join('\n', shrunk.Concat(found.Skip(MaxShrunk)))}");
-        Assert.True(runner.Refusals.Count < runner.Runs / 4, $"Too few requests were admitted:\n{string.Join('\n', runner.Refusals.Distinct())}");
-        output.WriteLine($"{runner.Refusals.Count} refusals:\n{string.Join('\n', runner.Refusals.Distinct().Take(10))}");
+        Assert.True(
+            found.Length == 0,
+            $"SEED={seed}. Repeat one with SCENARIO='…':\n{string.Join('\n', shrunk.Concat(found.Skip(MaxShrunk)))}"
+        );
+        Assert.True(
+            runner.Refusals.Count < runner.Runs / 4,
+            $"Too few requests were admitted:\n{string.Join('\n', runner.Refusals.Distinct())}"
+        );
+        output.WriteLine(
+            $"{runner.Refusals.Count} refusals:\n{string.Join('\n', runner.Refusals.Distinct().Take(10))}"
+        );
     }
 }

@@ -44,14 +44,28 @@ internal sealed class GeneratedStore
     public static async Task<GeneratedStore> BuildAsync(AccountClient root, Scenario scenario)
     {
         GeneratedStore store = new(scenario);
-        await root.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes(Prefix), RangeEnd = Bytes(Operations.EndOf(Prefix)) });
-        await Task.WhenAll(((await root.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest())).Leases ?? [])
-            .Select(lease => root.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease.Id })));
+        await root.CallAsync(
+            EtcdMethods.DeleteRange,
+            new DeleteRangeRequest { Key = Bytes(Prefix), RangeEnd = Bytes(Operations.EndOf(Prefix)) }
+        );
+        await Task.WhenAll(
+            ((await root.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest())).Leases ?? []).Select(lease =>
+                root.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease.Id })
+            )
+        );
         store.EmptyRevision = await RevisionAsync(root);
-        await root.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = store.EmptyRevision, Physical = true });
+        await root.CallAsync(
+            EtcdMethods.Compact,
+            new CompactionRequest { Revision = store.EmptyRevision, Physical = true }
+        );
 
-        store._leases = await Task.WhenAll(Enumerable.Range(0, 1 + scenario[Factor.Leases])
-            .Select(async _ => (await root.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = LeaseTtlSeconds })).Id));
+        store._leases = await Task.WhenAll(
+            Enumerable
+                .Range(0, 1 + scenario[Factor.Leases])
+                .Select(async _ =>
+                    (await root.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = LeaseTtlSeconds })).Id
+                )
+        );
         string[] roles = [.. Enumerable.Range(0, store.Roles).Select(role => $"r{role}")];
         await Task.WhenAll(roles.Select((name, role) => root.PutRoleAsync(name, store.PermissionsOf(role))));
         await root.JsonAsync(HttpMethod.Put, $"/v1/auth/users/{User}", new { roles });
@@ -65,8 +79,12 @@ internal sealed class GeneratedStore
     public string KeyOf(int index) => $"{PrefixOf(index)}{_padding}{index:D6}";
 
     /// <summary>A role's share of the store's prefixes, and its permissions for other keys.</summary>
-    public IEnumerable<string> PermissionsOf(int role) => Enumerable.Range(0, _scenario.Prefixes).Where(index => index % Roles == role).Select(PrefixOf)
-        .Concat(Enumerable.Range(0, _scenario[Factor.Permissions]).Select(index => $"other/{index:D4}/{role}/"));
+    public IEnumerable<string> PermissionsOf(int role) =>
+        Enumerable
+            .Range(0, _scenario.Prefixes)
+            .Where(index => index % Roles == role)
+            .Select(PrefixOf)
+            .Concat(Enumerable.Range(0, _scenario[Factor.Permissions]).Select(index => $"other/{index:D4}/{role}/"));
 
     /// <summary>Makes a new revision outside the store's prefix.</summary>
     private static async Task<long> RevisionAsync(AccountClient root) =>
@@ -75,13 +93,24 @@ internal sealed class GeneratedStore
     private async Task WriteKeysAsync(AccountClient root)
     {
         int bytesEach = _padding.Length + _value.Length + 32;
-        RequestOp[] puts = [.. Enumerable.Range(0, _scenario.Keys).Select(i => Operations.Put(KeyOf(i), _value, i < _scenario.LeasedKeys ? Lease : 0))];
-        string[] deleted = [.. Enumerable.Range(0, _scenario[Factor.DeletedKeys]).Select(i => $"{KeyOf(i % _scenario.Keys)}-{i}")];
+        RequestOp[] puts =
+        [
+            .. Enumerable
+                .Range(0, _scenario.Keys)
+                .Select(i => Operations.Put(KeyOf(i), _value, i < _scenario.LeasedKeys ? Lease : 0)),
+        ];
+        string[] deleted =
+        [
+            .. Enumerable.Range(0, _scenario[Factor.DeletedKeys]).Select(i => $"{KeyOf(i % _scenario.Keys)}-{i}"),
+        ];
         await root.WriteAsync(puts, bytesEach);
         await root.WriteAsync(deleted.Select(key => Operations.Put(key, _value)), bytesEach);
         FirstRevision = await RevisionAsync(root);
 
-        await root.WriteAsync(deleted.Select(key => new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes(key) } }), bytesEach);
+        await root.WriteAsync(
+            deleted.Select(key => new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes(key) } }),
+            bytesEach
+        );
         foreach (int[] versions in Enumerable.Range(0, _scenario[Factor.OldVersions]).Chunk(16))
         {
             await Task.WhenAll(versions.Select(_ => root.WriteAsync(puts, bytesEach)));

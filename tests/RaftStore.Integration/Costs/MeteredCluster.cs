@@ -7,15 +7,28 @@ namespace RaftStore.Integration.Costs;
 /// <summary>Two real nodes with users, which run scenarios.</summary>
 internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB") : IDisposable
 {
-    /// <summary>A put is sent each time a node has used this much CPU time, so that the puts add little to it however slow the machine is.</summary>
+    /// <summary>
+    /// A put is sent each time a node has used this much CPU time, so that the puts add little to it however slow the
+    /// machine is.
+    /// </summary>
     private const double ProbeEveryMs = 10;
 
     private static readonly RangeRequest SmallRead = new() { Key = Bytes("probe") };
 
-    private readonly TestCluster _cluster = new(2, "--max-memory", maxMemory, "--election-timeout-min", "3s", "--election-timeout-max", "4s",
-        "--request-timeout", "60s");
+    private readonly TestCluster _cluster = new(
+        2,
+        "--max-memory",
+        maxMemory,
+        "--election-timeout-min",
+        "3s",
+        "--election-timeout-max",
+        "4s",
+        "--request-timeout",
+        "60s"
+    );
 
-    private AccountClient[] _roots = [], _tenants = [];
+    private AccountClient[] _roots = [],
+        _tenants = [];
     private ProcessMeter[] _meters = [];
     private long _freshBytes;
     private GeneratedStore? _store;
@@ -39,7 +52,8 @@ internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB")
         _meters = [.. _cluster.Nodes.Select(node => new ProcessMeter(node.Process.Id))];
         _freshBytes = _meters.Max(meter => meter.ResidentBytes);
 
-        AccountClient[] Connect(string token) => [.. _cluster.Nodes.Select(node => new AccountClient(node.ClientAddress, token))];
+        AccountClient[] Connect(string token) =>
+            [.. _cluster.Nodes.Select(node => new AccountClient(node.ClientAddress, token))];
     }
 
     public async Task<Usage> RunAsync(Scenario scenario)
@@ -58,7 +72,9 @@ internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB")
         return usage;
     }
 
-    /// <summary>Sends a request, and returns its error and the most CPU time that passed on a node while another put waited.</summary>
+    /// <summary>
+    /// Sends a request, and returns its error and the most CPU time that passed on a node while another put waited.
+    /// </summary>
     public async Task<(string? Refusal, double BlockingMs)> BlockAsync(Func<Task> send)
     {
         await CatchUpAsync();
@@ -87,9 +103,16 @@ internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB")
 
         Task<string?> work = Task.Run(WorkAsync);
         double blockingMs = await ProbeAsync(work);
-        Usage usage = new(0, await work, request.RequestBytes, request.ResponseBytes + watches.ResponseBytes, CpuSince(cpu), blockingMs,
+        Usage usage = new(
+            0,
+            await work,
+            request.RequestBytes,
+            request.ResponseBytes + watches.ResponseBytes,
+            CpuSince(cpu),
+            blockingMs,
             (await AllocatedAsync()).Zip(allocated, (after, before) => after - before).Max(),
-            _meters.Zip(resident, (meter, before) => meter.PeakBytes - before).Max());
+            _meters.Zip(resident, (meter, before) => meter.PeakBytes - before).Max()
+        );
         return usage with { Cost = await CostAsync() - cost };
 
         async Task<string?> WorkAsync()
@@ -128,7 +151,10 @@ internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB")
         }
     }
 
-    /// <summary>Sends puts of another account during the work, and returns the most CPU time that passed on a node while one of them waited.</summary>
+    /// <summary>
+    /// Sends puts of another account during the work, and returns the most CPU time that passed on a node while one of
+    /// them waited.
+    /// </summary>
     private async Task<double> ProbeAsync(Task work)
     {
         double longestMs = 0;
@@ -147,17 +173,19 @@ internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB")
         return longestMs;
     }
 
-    private Task<RangeResponse[]> CatchUpAsync() => Task.WhenAll(_roots.Select(root => root.CallAsync(EtcdMethods.Range, SmallRead)));
+    private Task<RangeResponse[]> CatchUpAsync() =>
+        Task.WhenAll(_roots.Select(root => root.CallAsync(EtcdMethods.Range, SmallRead)));
 
     /// <summary>Waits for the end of earlier work, such as a compaction.</summary>
     private Task QuietAsync() => _cluster.HoldsAsync("the nodes are idle", async () =>
-    {
-        double[] before = Cpu();
-        await Eventually.PassAsync(TimeSpan.FromMilliseconds(10));
-        return CpuSince(before) < 2;
-    });
+        {
+            double[] before = Cpu();
+            await Eventually.PassAsync(TimeSpan.FromMilliseconds(10));
+            return CpuSince(before) < 2;
+        });
 
-    private Task<double[]> AllocatedAsync() => Task.WhenAll(_roots.Select(async root => (await root.MetricsAsync())["dotnet_gc_allocated_bytes_total"]));
+    private Task<double[]> AllocatedAsync() =>
+        Task.WhenAll(_roots.Select(async root => (await root.MetricsAsync())["dotnet_gc_allocated_bytes_total"]));
 
     private async Task<long> CostAsync() => (long)(await Root.MetricsAsync())["raftstore_request_cost_total"];
 

@@ -6,13 +6,19 @@ namespace RaftStore.Integration.Costs;
 /// <summary>Reads what the kernel has counted for a process.</summary>
 internal sealed partial class ProcessMeter(int processId)
 {
-    /// <summary>The CPU time of all its threads. The process's clock counts nanoseconds, while <c>/proc/PID/stat</c> counts in steps of 10 ms.</summary>
+    /// <summary>
+    /// The CPU time of all its threads. The process's clock counts nanoseconds, while <c>/proc/PID/stat</c> counts in
+    /// steps of 10 ms.
+    /// </summary>
     public double CpuMs
     {
         get
         {
             Span<long> time = stackalloc long[2];
-            Assert.True(GetClock(processId, out int clock) == 0 && GetTime(clock, time) == 0, $"Process {processId} has ended.");
+            Assert.True(
+                GetClock(processId, out int clock) == 0 && GetTime(clock, time) == 0,
+                $"Process {processId} has ended."
+            );
             return (time[0] * 1e3) + (time[1] / 1e6);
         }
     }
@@ -30,7 +36,12 @@ internal sealed partial class ProcessMeter(int processId)
     [LibraryImport("libc", EntryPoint = "clock_gettime")]
     private static partial int GetTime(int clock, Span<long> time);
 
-    private long BytesOf(string field) => 1024 * long.Parse(
-        File.ReadLines($"/proc/{processId}/status").First(line => line.StartsWith(field))[field.Length..^"kB".Length],
-        CultureInfo.InvariantCulture);
+    private long BytesOf(string field) =>
+        1024
+        * long.Parse(
+            File.ReadLines($"/proc/{processId}/status").First(line => line.StartsWith(field))[
+                field.Length..^"kB".Length
+            ],
+            CultureInfo.InvariantCulture
+        );
 }

@@ -16,18 +16,29 @@ internal sealed class RandomScenarios(Random random)
         return Fit(factors.Aggregate(keys, (drawn, factor) => drawn.With(factor, SizeOf(factor))), factors);
     }
 
-    /// <summary>A new request on the same store. Most are transactions, which have the most factors. A request has few factors, each as large as it can be:
-    /// a product shows only if all its sizes are large, and many switches hide it.</summary>
+    /// <summary>
+    /// A new request on the same store. Most are transactions, which have the most factors. A request has few factors,
+    /// each as large as it can be: a product shows only if all its sizes are large, and many switches hide it.
+    /// </summary>
     public Scenario NewRequest(Scenario store)
     {
         Scenario simplest = store.With(random.Next(4) > 0 ? Call.Txn : Calls[random.Next(Calls.Length)]);
         Factor[] parts = [.. Scenario.Parts.Where(simplest.Allows)];
         Factor? part = parts.Length > 0 ? parts[random.Next(parts.Length)] : null;
-        return Grow(simplest, [.. Scenario.RequestFactors.Where(factor => factor == part || random.Next(12) < (factor == Factor.RangeKeys ? 9 : 2))]);
+        return Grow(
+            simplest,
+            [
+                .. Scenario.RequestFactors.Where(factor =>
+                    factor == part || random.Next(12) < (factor == Factor.RangeKeys ? 9 : 2)
+                ),
+            ]
+        );
     }
 
     /// <summary>Changes a few factors. If one grows too large, others shrink to make room.</summary>
-    /// <param name="changesStore">False to keep the store, which takes longer to build than most requests take to run.</param>
+    /// <param name="changesStore">
+    /// False to keep the store, which takes longer to build than most requests take to run.
+    /// </param>
     public Scenario Vary(Scenario scenario, bool changesStore)
     {
         Factor[] free = [.. (changesStore ? Enum.GetValues<Factor>() : Scenario.RequestFactors).Where(scenario.Allows)];
@@ -36,9 +47,14 @@ internal sealed class RandomScenarios(Random random)
         {
             Factor[] choices = used.Length > 0 && random.Next(3) > 0 ? used : free;
             Factor factor = choices[random.Next(choices.Length)];
-            int size = scenario[factor], max = Scenario.MaxOf(factor);
-            scenario = scenario.With(factor, size == 0 ? SizeOf(factor) : size == max || random.Next(2) == 0 ? size >> random.Next(1, 16)
-                : Math.Min(max, size << random.Next(1, 4)));
+            int size = scenario[factor],
+                max = Scenario.MaxOf(factor);
+            scenario = scenario.With(
+                factor,
+                size == 0 ? SizeOf(factor)
+                    : size == max || random.Next(2) == 0 ? size >> random.Next(1, 16)
+                    : Math.Min(max, size << random.Next(1, 4))
+            );
         }
 
         return Fit(scenario, free);
@@ -48,12 +64,17 @@ internal sealed class RandomScenarios(Random random)
     private Scenario Grow(Scenario scenario, Factor[] factors)
     {
         random.Shuffle(factors);
-        return factors.Where(scenario.Allows).Aggregate(scenario, (grown, factor) => Grow(grown, factor, Scenario.MaxOf(factor)));
+        return factors
+            .Where(scenario.Allows)
+            .Aggregate(scenario, (grown, factor) => Grow(grown, factor, Scenario.MaxOf(factor)));
     }
 
     private static Scenario Grow(Scenario scenario, Factor factor, int most)
     {
-        while (scenario[factor] < most && scenario.With(factor, Math.Max(1, scenario[factor] * 2)) is { IsValid: true } larger)
+        while (
+            scenario[factor] < most
+            && scenario.With(factor, Math.Max(1, scenario[factor] * 2)) is { IsValid: true } larger
+        )
         {
             scenario = larger;
         }
@@ -61,7 +82,9 @@ internal sealed class RandomScenarios(Random random)
         return scenario;
     }
 
-    /// <summary>Halves random sizes until the scenario is valid, and then restores those that were not to blame.</summary>
+    /// <summary>
+    /// Halves random sizes until the scenario is valid, and then restores those that were not to blame.
+    /// </summary>
     private Scenario Fit(Scenario wanted, Factor[] free)
     {
         Scenario scenario = wanted;

@@ -37,12 +37,20 @@ internal sealed class TrialRunner(int costLimit) : IDisposable
         Usage usage = await UseAsync(scenario);
         Runs++;
         Refusals.AddRange(usage.Refusal is null ? [] : [usage.Refusal]);
-        return [.. Enum.GetValues<Resource>().Select(resource => new Trial(scenario, resource, usage.Score(resource, scenario, KeyMs), usage))];
+        return
+        [
+            .. Enum.GetValues<Resource>()
+                .Select(resource => new Trial(scenario, resource, usage.Score(resource, scenario, KeyMs), usage)),
+        ];
     }
 
-    public async Task<Trial> RunAsync(Scenario scenario, Resource resource) => (await RunAsync(scenario))[(int)resource];
+    public async Task<Trial> RunAsync(Scenario scenario, Resource resource) =>
+        (await RunAsync(scenario))[(int)resource];
 
-    /// <summary>Repeats a trial while it scores above the threshold, and returns the best result. Noise, such as a snapshot, only ever adds.</summary>
+    /// <summary>
+    /// Repeats a trial while it scores above the threshold, and returns the best result. Noise, such as a snapshot,
+    /// only ever adds.
+    /// </summary>
     public async Task<Trial> ConfirmAsync(Trial trial, double threshold = 1, int repeats = 3)
     {
         for (; repeats > 0 && trial.Score > threshold; repeats--)

@@ -23,7 +23,9 @@ internal sealed class WatchStream(AccountClient client) : IDisposable
             _call ??= client.Open(AccountClient.Raw(EtcdMethods.Watch));
             int wanted = _open + some.Length;
             Task created = ReadUntilAsync(notice => notice.Created && ++_open == wanted);
-            foreach (byte[] request in some.Select(watch => AccountClient.Encode(new WatchRequest { CreateRequest = watch })))
+            foreach (
+                byte[] request in some.Select(watch => AccountClient.Encode(new WatchRequest { CreateRequest = watch }))
+            )
             {
                 bytes += request.Length;
                 await _call.RequestStream.WriteAsync(request);
@@ -58,7 +60,8 @@ internal sealed class WatchStream(AccountClient client) : IDisposable
         {
             ReadOnlyMemory<byte> message = _call.ResponseStream.Current;
             ResponseBytes += message.Length;
-            WatchResponse? notice = message.Length <= MaxNoticeBytes ? EtcdModel.Instance.Deserialize<WatchResponse>(message) : null;
+            WatchResponse? notice =
+                message.Length <= MaxNoticeBytes ? EtcdModel.Instance.Deserialize<WatchResponse>(message) : null;
             if (notice is { Canceled: true })
             {
                 throw new RpcException(new Status(StatusCode.Aborted, $"A watch was cancelled: {notice.CancelReason}"));

@@ -6,7 +6,10 @@ using Microsoft.Playwright;
 
 namespace RaftStore.Integration.Dashboard;
 
-/// <summary>One tab of Chromium. It fails the test if the page throws, violates its content security policy, or sends a request to another server.</summary>
+/// <summary>
+/// One tab of Chromium. It fails the test if the page throws, violates its content security policy, or sends a request
+/// to another server.
+/// </summary>
 internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage page) : IAsyncDisposable
 {
     private readonly ConcurrentQueue<string> _errors = new();
@@ -14,28 +17,49 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
     public IPage Page => page;
 
     /// <summary>Starts the <c>chromium</c> on the <c>PATH</c>, and opens a node's dashboard.</summary>
-    /// <param name="certificate">The path of a client certificate and its key, without <c>.crt</c> and <c>.key</c>; null for none.</param>
+    /// <param name="certificate">
+    /// The path of a client certificate and its key, without <c>.crt</c> and <c>.key</c>; null for none.
+    /// </param>
     /// <param name="issuer">Another origin that the browser may visit.</param>
     public static async Task<Browser> OpenAsync(TestNode node, string? certificate = null, string? issuer = null)
     {
         string origin = certificate is null ? node.ClientAddress : $"https://127.0.0.1:{node.ClientPort}";
         Requires.Programs("chromium");
         IPlaywright playwright = await Playwright.CreateAsync();
-        IBrowser chromium = await playwright.Chromium.LaunchAsync(new()
-        {
-            ExecutablePath = Environment.GetEnvironmentVariable("PATH")!.Split(':').Select(directory => Path.Combine(directory, "chromium")).First(File.Exists),
-        });
-        IBrowserContext context = await chromium.NewContextAsync(new()
-        {
-            ViewportSize = new() { Width = 1280, Height = 900 },
-            IgnoreHTTPSErrors = true,
-            ClientCertificates = certificate is null ? null : [new() { Origin = origin, CertPath = certificate + ".crt", KeyPath = certificate + ".key" }],
-        });
+        IBrowser chromium = await playwright.Chromium.LaunchAsync(
+            new()
+            {
+                ExecutablePath = Environment
+                    .GetEnvironmentVariable("PATH")!
+                    .Split(':')
+                    .Select(directory => Path.Combine(directory, "chromium"))
+                    .First(File.Exists),
+            }
+        );
+        IBrowserContext context = await chromium.NewContextAsync(
+            new()
+            {
+                ViewportSize = new() { Width = 1280, Height = 900 },
+                IgnoreHTTPSErrors = true,
+                ClientCertificates = certificate is null
+                    ? null
+                    :
+                    [
+                        new()
+                        {
+                            Origin = origin,
+                            CertPath = certificate + ".crt",
+                            KeyPath = certificate + ".key",
+                        },
+                    ],
+            }
+        );
         context.SetDefaultTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
         Assertions.SetDefaultExpectTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
         Browser browser = new(playwright, chromium, await context.NewPageAsync());
         browser.Page.PageError += (_, error) => browser._errors.Enqueue(error);
-        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(origin) && !request.Url.Contains(issuer ?? origin), request.Url);
+        browser.Page.Request += (_, request) =>
+            browser.FailIf(!request.Url.Contains(origin) && !request.Url.Contains(issuer ?? origin), request.Url);
         browser.Page.Console += (_, line) =>
             browser.FailIf(line.Type == "error" && !line.Text.StartsWith("Failed to load resource"), line.Text);
         await browser.Page.GotoAsync(origin);
@@ -48,21 +72,37 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
     /// <summary>A button whose name begins with this text.</summary>
     public ILocator Button(string name) => page.GetByRole(AriaRole.Button, new() { NameRegex = new Regex("^" + name) });
 
-    public ILocator Field(string label) => page.GetByLabel(label, new() { Exact = true }).And(page.Locator("input, textarea"));
+    public ILocator Field(string label) =>
+        page.GetByLabel(label, new() { Exact = true }).And(page.Locator("input, textarea"));
 
     public Task FollowAsync(string link) => page.GetByRole(AriaRole.Link, new() { Name = link }).First.ClickAsync();
 
-    /// <summary>Tells the page that its tab is in the background, or in front again. Headless Chromium never does that by itself.</summary>
-    public Task SetHiddenAsync(bool isHidden) => page.EvaluateAsync(
-        "value => { Object.defineProperty(document, 'hidden', { value, configurable: true }); document.dispatchEvent(new Event('visibilitychange')); }",
-        isHidden);
+    /// <summary>
+    /// Tells the page that its tab is in the background, or in front again. Headless Chromium never does that by
+    /// itself.
+    /// </summary>
+    public Task SetHiddenAsync(bool isHidden) =>
+        page.EvaluateAsync(
+            "value => { Object.defineProperty(document, 'hidden', { value, configurable: true }); document.dispatchEvent(new Event('visibilitychange')); }",
+            isHidden
+        );
 
-    /// <summary>Checks the page with axe, and that it does not scroll sideways: in light, in dark and on a phone.</summary>
-    /// <param name="name">The name of the screenshots, which are saved if the variable <c>SCREENSHOTS</c> names a directory.</param>
+    /// <summary>
+    /// Checks the page with axe, and that it does not scroll sideways: in light, in dark and on a phone.
+    /// </summary>
+    /// <param name="name">
+    /// The name of the screenshots, which are saved if the variable <c>SCREENSHOTS</c> names a directory.
+    /// </param>
     public async Task CheckLooksAsync(string name)
     {
-        foreach ((string look, ColorScheme colors, int width) in new[]
-            { ("dark", ColorScheme.Dark, 1280), ("narrow", ColorScheme.Light, 380), ("light", ColorScheme.Light, 1280) })
+        foreach (
+            (string look, ColorScheme colors, int width) in new[]
+            {
+                ("dark", ColorScheme.Dark, 1280),
+                ("narrow", ColorScheme.Light, 380),
+                ("light", ColorScheme.Light, 1280),
+            }
+        )
         {
             await page.EmulateMediaAsync(new() { ColorScheme = colors });
             await page.SetViewportSizeAsync(width, 900);
@@ -72,10 +112,20 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
                 _errors.Enqueue($"{name}, {look}: {violation.Help}: {violation.Nodes[0].Html}");
             }
 
-            FailIf(await page.EvaluateAsync<int>("document.documentElement.scrollWidth") > width, $"{name}, {look}: the page scrolls sideways");
+            FailIf(
+                await page.EvaluateAsync<int>("document.documentElement.scrollWidth") > width,
+                $"{name}, {look}: the page scrolls sideways"
+            );
             if (Environment.GetEnvironmentVariable("SCREENSHOTS") is { Length: > 0 } directory)
             {
-                await page.ScreenshotAsync(new() { Path = Path.Combine(directory, $"{name}-{look}.png"), FullPage = true, Caret = ScreenshotCaret.Initial });
+                await page.ScreenshotAsync(
+                    new()
+                    {
+                        Path = Path.Combine(directory, $"{name}-{look}.png"),
+                        FullPage = true,
+                        Caret = ScreenshotCaret.Initial,
+                    }
+                );
             }
         }
     }

@@ -23,7 +23,8 @@ public sealed class BrowserTests
         await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"p","roles":["root"]}""");
         await SendAsync(node, "POST /v1/auth/enable");
-        using HttpClient root = ClientOf(node, "root"), ada = ClientOf(node, "ada");
+        using HttpClient root = ClientOf(node, "root"),
+            ada = ClientOf(node, "ada");
         (await root.PutAsync("/v1/kv/color", "red")).EnsureSuccessStatusCode();
         (await root.DeleteAsync("/v1/kv/color")).EnsureSuccessStatusCode();
         (await ada.PutAsync("/v1/kv/color", "blue")).EnsureSuccessStatusCode();
@@ -34,8 +35,12 @@ public sealed class BrowserTests
         await browser.FollowAsync("color");
 
         await Expect(browser.Card("Key")).ToContainTextAsync(new Regex($"Time.*{Time}Authoruser ada"));
-        await Expect(browser.Card("History").Locator("li > header")).ToHaveTextAsync(
-            [new Regex($"createduser ada.*{Time}"), new Regex($"deleteduser root.*{Time}"), new Regex($"createduser root.*{Time}")]);
+        await Expect(browser.Card("History").Locator("li > header"))
+            .ToHaveTextAsync([
+                new Regex($"createduser ada.*{Time}"),
+                new Regex($"deleteduser root.*{Time}"),
+                new Regex($"createduser root.*{Time}"),
+            ]);
     }
 
     [Fact]
@@ -49,7 +54,10 @@ public sealed class BrowserTests
         await cluster.PutAsync(leader, "images/logo", new string('x', 500_000));
         await SendAsync(leader, "POST /v1/locks/backup", """{"ttl":"10m","owner":"host-7:4711:5f3a9c1e0b7d2468"}""");
         using HttpClient waiter = new() { BaseAddress = followers[0].ClientUrl, Timeout = TimeSpan.FromMinutes(10) };
-        _ = waiter.PostAsync("/v1/locks/backup", new StringContent("""{"ttl":"10m","wait":"10m","owner":"host-8"}""", Encoding.UTF8, "application/json"));
+        _ = waiter.PostAsync(
+            "/v1/locks/backup",
+            new StringContent("""{"ttl":"10m","wait":"10m","owner":"host-8"}""", Encoding.UTF8, "application/json")
+        );
         await using Browser browser = await Browser.OpenAsync(followers[0]);
 
         await browser.FollowAsync("Locks and leases");
@@ -79,9 +87,11 @@ public sealed class BrowserTests
 
         // The load goes to another node than the one that serves the page.
         await browser.FollowAsync("Load");
-        await cluster.HoldsAsync("the page shows the load", async () => (await leader.Http.PutAsync("hot", "1")).Status == 200
+        await cluster.HoldsAsync("the page shows the load", async () =>
+            (await leader.Http.PutAsync("hot", "1")).Status == 200
             && (await browser.Card("Hottest keys").InnerTextAsync()).Contains("100% writes")
-            && Regex.IsMatch(await browser.Card("Request latency").InnerTextAsync(), $@"{leader.Name}\s*[\d.]+ m?s"));
+            && Regex.IsMatch(await browser.Card("Request latency").InnerTextAsync(), $@"{leader.Name}\s*[\d.]+ m?s")
+        );
         await Expect(browser.Card("Hottest keys").GetByRole(AriaRole.Link).First).ToHaveTextAsync("hot");
         await Expect(browser.Card("Busiest clients")).ToContainTextAsync("127.0.0.1");
         await browser.CheckLooksAsync("load");
@@ -89,14 +99,16 @@ public sealed class BrowserTests
         await browser.FollowAsync("Cluster");
         leader = await cluster.LeaderAsync();
         await Expect(browser.Card("Leader")).ToContainTextAsync(new Regex($@"{leader.Name}since \d\d:\d\d:\d\d \("));
-        await Expect(browser.Card("What fills the store").GetByRole(AriaRole.Listitem).First).ToContainTextAsync(new Regex("images/.*488 KiB"));
+        await Expect(browser.Card("What fills the store").GetByRole(AriaRole.Listitem).First)
+            .ToContainTextAsync(new Regex("images/.*488 KiB"));
         await Expect(browser.Card("Replication")).ToContainTextAsync("In sync");
         await Expect(browser.Button("Heal")).ToHaveCountAsync(0);
         followers[1].Kill();
         await cluster.PutAsync(followers[0], "missed", "1");
         await Expect(browser.Card("Replication")).ToContainTextAsync($"{followers[1].Name} is down");
         await Expect(browser.Card("Timeline")).ToContainTextAsync($"{followers[1].Name} is down");
-        await Expect(browser.Card("Topology").GetByLabel(new Regex(", down$")).Locator("circle")).ToHaveAttributeAsync("fill", "var(--bad)");
+        await Expect(browser.Card("Topology").GetByLabel(new Regex(", down$")).Locator("circle"))
+            .ToHaveAttributeAsync("fill", "var(--bad)");
         await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
         await browser.CheckLooksAsync("cluster");
     }
@@ -131,8 +143,10 @@ public sealed class BrowserTests
         // A member with a slow disk still responds to the leader.
         TestNode slow = await cluster.FollowerAsync();
         await SendAsync(slow, "POST /v1/faults", """{"stallLogMs":5000}""");
-        await cluster.HoldsAsync("the page shows the lag", async () => await cluster.PutAsync(await cluster.LeaderAsync(), "a", "1") is not null
-            && (await browser.Card("Topology").GetByLabel($"{slow.Name}, follower, lagging").CountAsync()) == 1);
+        await cluster.HoldsAsync("the page shows the lag", async () =>
+            await cluster.PutAsync(await cluster.LeaderAsync(), "a", "1") is not null
+            && (await browser.Card("Topology").GetByLabel($"{slow.Name}, follower, lagging").CountAsync()) == 1
+        );
         await browser.Button("Heal").ClickAsync();
         await Expect(browser.Card("Replication")).ToContainTextAsync("In sync");
 
@@ -140,13 +154,15 @@ public sealed class BrowserTests
         TestNode joined = await cluster.JoinAsync("n4");
         await Expect(browser.Card("Timeline")).ToContainTextAsync("n4 became a voter");
         await cluster.RemoveAsync(joined);
-        await Expect(browser.Card("Timeline")).ToContainTextAsync(new Regex("n4 was removed.*n4 became a voter.*n4 joined as a learner"));
+        await Expect(browser.Card("Timeline"))
+            .ToContainTextAsync(new Regex("n4 was removed.*n4 became a voter.*n4 joined as a learner"));
     }
 
     [Fact]
     public async Task Zones_VoterDownAndThenMoved_ShowWhichLossStopsWrites()
     {
-        const string Survives = "a quorum remains", AtRisk = "writes stop while other voters are down";
+        const string Survives = "a quorum remains",
+            AtRisk = "writes stop while other voters are down";
         using TestCluster cluster = new(3);
         foreach ((TestNode node, char zone) in cluster.Nodes.Zip("abc"))
         {
@@ -206,8 +222,10 @@ public sealed class BrowserTests
         await Task.WhenAll(Enumerable.Range(100, 120).Select(i => cluster.PutAsync(node, $"many/{i}", "1")));
         await using Browser browser = await Browser.OpenAsync(node);
 
-        // Small keys take much less space than their overhead, so the parts would not add up to the store's size without it.
-        await Expect(browser.Card("What fills the store")).ToContainTextAsync(new Regex(@"Other keys117 keys.*Overhead.*\d KiB"));
+        // Small keys take much less space than their overhead, so the parts would not add up to the store's size
+        // without it.
+        await Expect(browser.Card("What fills the store"))
+            .ToContainTextAsync(new Regex(@"Other keys117 keys.*Overhead.*\d KiB"));
         await browser.FollowAsync("Keys");
         await browser.Button("Watch").ClickAsync();
         await Expect(browser.Card("Live changes")).ToContainTextAsync("Waiting for changes");
@@ -230,9 +248,14 @@ public sealed class BrowserTests
         await browser.Button("Save").ClickAsync();
         await Expect(browser.Card("Key").Locator("h3")).ToHaveTextAsync(@"bin/\x00\xff");
         await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("000000 00 ff 0d 0a 41 ....A");
-        IDownload download = await browser.Page.RunAndWaitForDownloadAsync(() => browser.Button("Download").ClickAsync());
+        IDownload download = await browser.Page.RunAndWaitForDownloadAsync(() =>
+            browser.Button("Download").ClickAsync()
+        );
         Assert.Equal([0, 0xff, 0x0d, 0x0a, 0x41], await File.ReadAllBytesAsync(await download.PathAsync()));
-        Assert.Equal("AP8NCkE=", (await node.Http.JsonAsync("/v1/kv?prefix64=YmluLwD_"))!.Value.GetProperty("items")[0].Text("value"));
+        Assert.Equal(
+            "AP8NCkE=",
+            (await node.Http.JsonAsync("/v1/kv?prefix64=YmluLwD_"))!.Value.GetProperty("items")[0].Text("value")
+        );
 
         await browser.Page.Keyboard.PressAsync("/");
         await Expect(browser.Field("Prefix")).ToBeFocusedAsync();
@@ -256,7 +279,8 @@ public sealed class BrowserTests
         await Task.WhenAll(Enumerable.Range(100, 120).Select(i => cluster.PutAsync(node, $"app/user{i}", $"name {i}")));
         await SendAsync(node, "PUT /v1/kv/app/user-online?ttl=1h", "1");
         await SendAsync(node, "POST /v1/auth/enable");
-        using HttpClient root = ClientOf(node, "root"), ada = ClientOf(node, "ada");
+        using HttpClient root = ClientOf(node, "root"),
+            ada = ClientOf(node, "ada");
         (await ada.DeleteAsync("/v1/kv?prefix=app/")).EnsureSuccessStatusCode();
         await PutAsync("other/0");
         await Task.WhenAll(Enumerable.Range(1, 29).Select(i => PutAsync($"other/{i}")));
@@ -265,40 +289,54 @@ public sealed class BrowserTests
 
         await browser.FollowAsync("Changes");
         ILocator deletion = browser.Card("Large deletions").Locator(".feed > li");
-        await Expect(deletion).ToHaveTextAsync(new Regex(@"^121 keys deleteduser adarevision \d+.*\d:\d\d .* agoapp/user…"));
+        await Expect(deletion)
+            .ToHaveTextAsync(new Regex(@"^121 keys deleteduser adarevision \d+.*\d:\d\d .* agoapp/user…"));
         await deletion.GetByRole(AriaRole.Button, new() { Name = "Diff" }).ClickAsync();
         await browser.Button("Next keys").ClickAsync();
         await Expect(deletion.Locator("pre").First).ToHaveTextAsync("name 119");
 
         await deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" }).ClickAsync();
-        await Expect(browser.Card("Preview")).ToContainTextAsync(new Regex("old value120 keysAre deleted0 keysAre left alone1 key.*app/user-online"));
+        await Expect(browser.Card("Preview"))
+            .ToContainTextAsync(new Regex("old value120 keysAre deleted0 keysAre left alone1 key.*app/user-online"));
 
         // The form turns the undo into a revert of the prefix, which a new key disturbs.
-        await browser.Page.RunAndWaitForResponseAsync(() => browser.Button("Preview").ClickAsync(), new Regex("v1/revert.*to="));
+        await browser.Page.RunAndWaitForResponseAsync(
+            () => browser.Button("Preview").ClickAsync(),
+            new Regex("v1/revert.*to=")
+        );
         await PutAsync("app/user-new");
         await browser.Button("Revert").ClickAsync();
         await browser.Button("Yes, change 120 keys").ClickAsync();
         await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Nothing was reverted.");
-        await Expect(browser.Card("Changes to undo").Locator(".feed > li")).ToContainTextAsync(["user root", "user ada"]);
+        await Expect(browser.Card("Changes to undo").Locator(".feed > li"))
+            .ToContainTextAsync(["user root", "user ada"]);
         await browser.CheckLooksAsync("revert");
         Assert.Equal(1, await CountAsync("app/"));
 
         // The next revert is applied, but its response is lost.
-        await browser.Page.RouteAsync(new Regex("v1/revert"), async route =>
-        {
-            await route.FetchAsync();
-            await route.AbortAsync();
-        }, new() { Times = 1 });
+        await browser.Page.RouteAsync(
+            new Regex("v1/revert"),
+            async route =>
+            {
+                await route.FetchAsync();
+                await route.AbortAsync();
+            },
+            new() { Times = 1 }
+        );
         await PutAsync("other/late");
         await ConfirmAsync("restored 120 keys and deleted 1.");
-        Assert.Equal(("name 219", 120, 31), (await root.GetStringAsync("/v1/kv/app/user219"), await CountAsync("app/"), await CountAsync("other/")));
+        Assert.Equal(
+            ("name 219", 120, 31),
+            (await root.GetStringAsync("/v1/kv/app/user219"), await CountAsync("app/"), await CountAsync("other/"))
+        );
         await PutAsync("app/user-kept");
         await browser.FollowAsync("Undo this revert");
         await ConfirmAsync("restored 1 key and deleted 120.");
 
         async Task PutAsync(string key) => (await root.PutAsync("/v1/kv/" + key, null)).EnsureSuccessStatusCode();
 
-        async Task<int> CountAsync(string prefix) => (int)JsonNode.Parse(await root.GetStringAsync("/v1/prefixes?prefix=" + prefix))!["keys"]!;
+        async Task<int> CountAsync(string prefix) =>
+            (int)JsonNode.Parse(await root.GetStringAsync("/v1/prefixes?prefix=" + prefix))!["keys"]!;
 
         async Task ConfirmAsync(string result)
         {
@@ -375,7 +413,8 @@ public sealed class BrowserTests
         await browser.FollowAsync("config/");
         await browser.FollowAsync("web");
         await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("second");
-        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync($"read-only. You see revision {then}, which lasted until");
+        await Expect(browser.Page.GetByRole(AriaRole.Status))
+            .ToContainTextAsync($"read-only. You see revision {then}, which lasted until");
         await Expect(browser.Card("Key")).ToContainTextAsync(new Regex("Time.* agoAuthoranonymous"));
         await Expect(browser.Button("(Edit|Delete|Restore|Watch)")).ToHaveCountAsync(0);
         await browser.CheckLooksAsync("past");
@@ -383,7 +422,8 @@ public sealed class BrowserTests
         await GoAsync("1h");
         await Expect(browser.Card("Key")).ToContainTextAsync("This key did not exist.");
         await browser.FollowAsync("Back to now");
-        await Expect(browser.Card("History").Locator("li").First).ToContainTextAsync(new Regex("deletedanonymous.* ago"));
+        await Expect(browser.Card("History").Locator("li").First)
+            .ToContainTextAsync(new Regex("deletedanonymous.* ago"));
 
         async Task GoAsync(string moment)
         {
@@ -395,7 +435,12 @@ public sealed class BrowserTests
     [Fact]
     public async Task Login_WithAndWithoutAQuorum_ShowsWhatTheUserMayRead()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection", "--request-timeout", "2s");
+        using TestCluster cluster = await TestCluster.StartAsync(
+            3,
+            "--enable-fault-injection",
+            "--request-timeout",
+            "2s"
+        );
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "app/a", "visible");
         await cluster.PutAsync(node, "secret/a", "hidden");
@@ -430,9 +475,11 @@ public sealed class BrowserTests
         await Expect(browser.Page.GetByText("This data may be stale.")).ToBeVisibleAsync();
 
         node.Pause();
-        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The node has not responded for 5 seconds. This page is out of date");
+        await Expect(browser.Page.GetByRole(AriaRole.Alert))
+            .ToContainTextAsync("The node has not responded for 5 seconds. This page is out of date");
         node.Kill();
-        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The node does not respond. This page is out of date");
+        await Expect(browser.Page.GetByRole(AriaRole.Alert))
+            .ToContainTextAsync("The node does not respond. This page is out of date");
     }
 
     [Fact]
@@ -469,14 +516,17 @@ public sealed class BrowserTests
         string certs = Path.Combine(cluster.Directory, "certs");
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", certs, "n1", "n2", "n3"]);
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "client", certs, "ada"]);
-        using ServerProcess n1 = Start(cluster.Nodes[0]), n2 = Start(cluster.Nodes[1]), n3 = Start(cluster.Nodes[2]);
+        using ServerProcess n1 = Start(cluster.Nodes[0]),
+            n2 = Start(cluster.Nodes[1]),
+            n3 = Start(cluster.Nodes[2]);
         await KvctlAsync("user", "add", "ada", "--role", "root");
         await using Browser browser = await Browser.OpenAsync(cluster.Nodes[0], $"{certs}/ada");
         ILocator membersWithDetails = browser.Card("Members").GetByText("MiB");
         await Expect(membersWithDetails).ToHaveCountAsync(3);
 
         await KvctlAsync("auth", "enable");
-        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("No details of n2, n3. n1 cannot pass your certificate on.");
+        await Expect(browser.Page.GetByRole(AriaRole.Status))
+            .ToContainTextAsync("No details of n2, n3. n1 cannot pass your certificate on.");
         await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
         await browser.CheckLooksAsync("certificate");
         await browser.Button("Log in").ClickAsync();
@@ -491,18 +541,36 @@ public sealed class BrowserTests
         await Expect(browser.Card("Voters")).ToContainTextAsync("Unknown");
         await Expect(browser.Card("Alarms")).ToHaveTextAsync(new Regex("^n1 has no leader[.][^.]*[.]$"));
 
-        ServerProcess Start(TestNode node) => ServerProcess.Start(
-        [
-            .. node.Arguments.Select(argument => argument.Replace("http:", "https:")),
-            $"--tls-cert={certs}/{node.Name}.crt", $"--tls-key={certs}/{node.Name}.key", $"--tls-client-ca={certs}/ca.crt", "--tls-client-auth=required",
-            $"--peer-tls-cert={certs}/{node.Name}-peer.crt", $"--peer-tls-key={certs}/{node.Name}-peer.key", $"--peer-tls-ca={certs}/ca.crt",
-        ]);
+        ServerProcess Start(TestNode node) =>
+            ServerProcess.Start([
+                .. node.Arguments.Select(argument => argument.Replace("http:", "https:")),
+                $"--tls-cert={certs}/{node.Name}.crt",
+                $"--tls-key={certs}/{node.Name}.key",
+                $"--tls-client-ca={certs}/ca.crt",
+                "--tls-client-auth=required",
+                $"--peer-tls-cert={certs}/{node.Name}-peer.crt",
+                $"--peer-tls-key={certs}/{node.Name}-peer.key",
+                $"--peer-tls-ca={certs}/ca.crt",
+            ]);
 
-        Task KvctlAsync(params string[] arguments) => Eventually.HoldsAsync(string.Join(' ', arguments), async () => (await Programs.TryRunAsync(
-        [
-            "env", "KVCTL_NEW_PASSWORD=long and secret", .. Programs.Kvctl, .. arguments, $"--endpoints=https://127.0.0.1:{cluster.Nodes[0].ClientPort}",
-            $"--cacert={certs}/ca.crt", $"--cert={certs}/ada.crt", $"--key={certs}/ada.key",
-        ])).Code == 0, () => n1.Output);
+        Task KvctlAsync(params string[] arguments) =>
+            Eventually.HoldsAsync(
+                string.Join(' ', arguments),
+                async () =>
+                    (
+                        await Programs.TryRunAsync([
+                            "env",
+                            "KVCTL_NEW_PASSWORD=long and secret",
+                            .. Programs.Kvctl,
+                            .. arguments,
+                            $"--endpoints=https://127.0.0.1:{cluster.Nodes[0].ClientPort}",
+                            $"--cacert={certs}/ca.crt",
+                            $"--cert={certs}/ada.crt",
+                            $"--key={certs}/ada.key",
+                        ])
+                    ).Code == 0,
+                () => n1.Output
+            );
     }
 
     [Fact]
@@ -516,17 +584,21 @@ public sealed class BrowserTests
         await using Browser browser = await Browser.OpenAsync(follower);
 
         await browser.FollowAsync("Backups");
-        await Expect(browser.Card("Backups").Locator("tbody tr").First).ToContainTextAsync(new Regex(@"[.]snap.* ago.*\d (Ki)?B"));
+        await Expect(browser.Card("Backups").Locator("tbody tr").First)
+            .ToContainTextAsync(new Regex(@"[.]snap.* ago.*\d (Ki)?B"));
         await Expect(browser.Card("Schedule")).ToContainTextAsync($"Every 1 h{target}");
-        await Expect(browser.Card("Archived up to")).ToContainTextAsync($"Revision {(await cluster.PutAsync(follower, "a", "1")).Revision}");
+        await Expect(browser.Card("Archived up to"))
+            .ToContainTextAsync($"Revision {(await cluster.PutAsync(follower, "a", "1")).Revision}");
         await Expect(browser.Page.GetByText("No alarms.")).ToBeVisibleAsync();
 
         // Even root cannot write below a file.
         Directory.Move(target, target + ".away");
         await File.WriteAllTextAsync(target, "");
         await cluster.PutAsync(follower, "a", "2");
-        await Expect(browser.Card("Alarms")).ToContainTextAsync(
-            new Regex($"backups on [^.]*{follower.Name}[^.]*[.] Backups fail: cannot .*{Regex.Escape(target)}"));
+        await Expect(browser.Card("Alarms"))
+            .ToContainTextAsync(
+                new Regex($"backups on [^.]*{follower.Name}[^.]*[.] Backups fail: cannot .*{Regex.Escape(target)}")
+            );
         await browser.CheckLooksAsync("backups");
 
         File.Delete(target);
@@ -534,11 +606,15 @@ public sealed class BrowserTests
         await Expect(browser.Page.GetByText("No alarms.")).ToBeVisibleAsync();
     }
 
-    private static HttpClient ClientOf(TestNode node, string user) => new()
-    {
-        BaseAddress = node.ClientUrl,
-        DefaultRequestHeaders = { Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(user + ":p"))) },
-    };
+    private static HttpClient ClientOf(TestNode node, string user) =>
+        new()
+        {
+            BaseAddress = node.ClientUrl,
+            DefaultRequestHeaders =
+            {
+                Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(user + ":p"))),
+            },
+        };
 
     private static async Task LogInAsync(Browser browser, string user, string password)
     {
@@ -549,7 +625,11 @@ public sealed class BrowserTests
 
     private static async Task SendAsync(TestNode node, string line, string? json = null)
     {
-        (int status, string body) = await node.Http.SendJsonAsync(new HttpMethod(line.Split(' ')[0]), line.Split(' ')[1], json);
+        (int status, string body) = await node.Http.SendJsonAsync(
+            new HttpMethod(line.Split(' ')[0]),
+            line.Split(' ')[1],
+            json
+        );
         Assert.True(status == 200, $"{line}: {status} {body}");
     }
 }

@@ -14,7 +14,11 @@ public sealed class HealthCheckTests : IAsyncDisposable
     public Task Check_FaultComesAndGoes_ShowsInEveryViewWithinHalfAMinute(string check, string impact)
     {
         Requires.Programs("chromium");
-        HealthViews views = new(check, impact, ServerProcess.KvctlAsync) { Dashboard = ReadAlarmsAsync, Deadline = TimeSpan.FromSeconds(30) };
+        HealthViews views = new(check, impact, ServerProcess.KvctlAsync)
+        {
+            Dashboard = ReadAlarmsAsync,
+            Deadline = TimeSpan.FromSeconds(30),
+        };
         return new HealthFaults(new ProcessLauncher(), views).RunAsync(check);
     }
 

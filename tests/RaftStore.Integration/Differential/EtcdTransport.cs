@@ -8,7 +8,9 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Integration.Differential;
 
-/// <summary>Calls etcd's API with JSON, either through the gateway or as gRPC. A method is named by its path in the gateway.</summary>
+/// <summary>
+/// Calls etcd's API with JSON, either through the gateway or as gRPC. A method is named by its path in the gateway.
+/// </summary>
 internal sealed class EtcdTransport(string address, bool isGrpc) : IDisposable
 {
     private static readonly Dictionary<string, GrpcCall> Methods = new()
@@ -60,28 +62,51 @@ internal sealed class EtcdTransport(string address, bool isGrpc) : IDisposable
         _http.Dispose();
     }
 
-    /// <summary>Sends one request, and returns the responses. An error is a last one: <c>code</c>, <c>message</c> and HTTP's <c>status</c>.</summary>
-    public async IAsyncEnumerable<JsonObject> CallAsync(string path, string json, string? token, [EnumeratorCancellation] CancellationToken cancel)
+    /// <summary>
+    /// Sends one request, and returns the responses. An error is a last one: <c>code</c>, <c>message</c> and HTTP's
+    /// <c>status</c>.
+    /// </summary>
+    public async IAsyncEnumerable<JsonObject> CallAsync(
+        string path,
+        string json,
+        string? token,
+        [EnumeratorCancellation] CancellationToken cancel
+    )
     {
         if (!isGrpc)
         {
-            using HttpRequestMessage request = new(HttpMethod.Post, $"{address}/v3/{path}") { Content = new StringContent(json) };
+            using HttpRequestMessage request = new(HttpMethod.Post, $"{address}/v3/{path}")
+            {
+                Content = new StringContent(json),
+            };
             request.Headers.TryAddWithoutValidation("Authorization", token is null ? [] : [token]);
-            using HttpResponseMessage response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancel);
+            using HttpResponseMessage response = await _http.SendAsync(
+                request,
+                HttpCompletionOption.ResponseHeadersRead,
+                cancel
+            );
             using StreamReader lines = new(await response.Content.ReadAsStreamAsync(cancel));
             while (await lines.ReadLineAsync(cancel) is { } line)
             {
                 JsonNode message = JsonNode.Parse(line)!;
                 JsonNode? error = message["error"] as JsonObject ?? (response.IsSuccessStatusCode ? null : message);
-                yield return error is null ? (message["result"] ?? message).DeepClone().AsObject()
-                    : new JsonObject { ["code"] = (int)error["code"]!, ["message"] = (string?)error["message"], ["status"] = (int)response.StatusCode };
+                yield return error is null
+                    ? (message["result"] ?? message).DeepClone().AsObject()
+                    : new JsonObject
+                    {
+                        ["code"] = (int)error["code"]!,
+                        ["message"] = (string?)error["message"],
+                        ["status"] = (int)response.StatusCode,
+                    };
             }
 
             yield break;
         }
 
         CallOptions options = new(token is null ? null : [new("token", token)], cancellationToken: cancel);
-        await using IAsyncEnumerator<string> responses = Methods[path](_channel.CreateCallInvoker(), json, options).GetAsyncEnumerator(cancel);
+        await using IAsyncEnumerator<string> responses = Methods[path]
+            (_channel.CreateCallInvoker(), json, options)
+            .GetAsyncEnumerator(cancel);
         while (await NextAsync(responses) is { } next)
         {
             yield return next;
@@ -108,7 +133,11 @@ internal sealed class EtcdTransport(string address, bool isGrpc) : IDisposable
 
         async IAsyncEnumerable<string> SendAsync(CallInvoker invoker, string json, CallOptions options)
         {
-            using AsyncDuplexStreamingCall<TRequest, TResponse> call = invoker.AsyncDuplexStreamingCall(method, null, options);
+            using AsyncDuplexStreamingCall<TRequest, TResponse> call = invoker.AsyncDuplexStreamingCall(
+                method,
+                null,
+                options
+            );
 
             // A server may refuse before it reads. The response stream tells.
             TRequest request = EtcdJson.Read<TRequest>(Encoding.UTF8.GetBytes(json))[0];

@@ -3,21 +3,33 @@ using System.Text.Json.Nodes;
 
 namespace RaftStore.Integration.Differential;
 
-/// <summary>Runs one sequence on one store, and writes down all that a client sees. It waits for streams and locks only where both stores must have
-/// returned, so that equal stores give equal transcripts. It leaves the store empty.</summary>
+/// <summary>
+/// Runs one sequence on one store, and writes down all that a client sees. It waits for streams and locks only where
+/// both stores must have returned, so that equal stores give equal transcripts. It leaves the store empty.
+/// </summary>
 internal sealed class Session(EtcdTransport store) : IDisposable
 {
     /// <summary>A user with an invalid token.</summary>
     public const string Forger = "forger";
 
-    private static readonly string[] RevisionFields = ["revision", "create_revision", "mod_revision", "compact_revision", "rev"];
+    private static readonly string[] RevisionFields =
+    [
+        "revision",
+        "create_revision",
+        "mod_revision",
+        "compact_revision",
+        "rev",
+    ];
 
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(30));
     private readonly List<string> _transcript = [];
-    private readonly Dictionary<string, string> _passwords = [], _tokens = new() { [Forger] = "forged.1" };
-    private readonly List<Stream> _watches = [], _observers = [];
+    private readonly Dictionary<string, string> _passwords = [],
+        _tokens = new() { [Forger] = "forged.1" };
+    private readonly List<Stream> _watches = [],
+        _observers = [];
     private readonly List<Waiter> _waiters = [];
-    private long _first, _current;
+    private long _first,
+        _current;
     private bool _checksPermissions;
 
     /// <summary>A stream that is being read.</summary>
@@ -42,14 +54,20 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         _first = _current;
 
         // A user who does not exist has no token, and would be nobody.
-        foreach (Step step in steps.Where(step => step.User is not { } user || _passwords.ContainsKey(user) || _tokens.ContainsKey(user)))
+        foreach (
+            Step step in steps.Where(step =>
+                step.User is not { } user || _passwords.ContainsKey(user) || _tokens.ContainsKey(user)
+            )
+        )
         {
-            await (step.Path switch
-            {
-                "watch" or "election/observe" => OpenAsync(step),
-                "lock/lock" or "election/campaign" => EnqueueAsync(step),
-                _ => CallAsync(step),
-            });
+            await (
+                step.Path switch
+                {
+                    "watch" or "election/observe" => OpenAsync(step),
+                    "lock/lock" or "election/campaign" => EnqueueAsync(step),
+                    _ => CallAsync(step),
+                }
+            );
             await SettleQueuesAsync();
         }
 
@@ -61,7 +79,8 @@ internal sealed class Session(EtcdTransport store) : IDisposable
 
     private static long Number(JsonNode? field) => field is null ? 0 : long.Parse(field.ToString());
 
-    private static string Text(JsonNode? bytes) => Encoding.Latin1.GetString(Convert.FromBase64String((string?)bytes ?? ""));
+    private static string Text(JsonNode? bytes) =>
+        Encoding.Latin1.GetString(Convert.FromBase64String((string?)bytes ?? ""));
 
     private static JsonNode[] List(JsonNode? field) => [.. (field?.AsArray() ?? []).OfType<JsonNode>()];
 
@@ -98,7 +117,12 @@ internal sealed class Session(EtcdTransport store) : IDisposable
     /// <summary>Notes which tokens still work, and forgets the others.</summary>
     private async Task TryTokensAsync()
     {
-        foreach (string user in _tokens.Keys.Where(user => user != Forger && _checksPermissions).Order(StringComparer.Ordinal).ToList())
+        foreach (
+            string user in _tokens
+                .Keys.Where(user => user != Forger && _checksPermissions)
+                .Order(StringComparer.Ordinal)
+                .ToList()
+        )
         {
             Step probe = Step.Of("kv/range", new { key = "a" }, user);
             JsonObject response = await (await SendAsync(probe)).FirstAsync();
@@ -112,7 +136,11 @@ internal sealed class Session(EtcdTransport store) : IDisposable
 
     private async Task OpenAsync(Step step)
     {
-        Stream stream = new(step, JsonNode.Parse(await EncodeAsync(step))!, (await SendAsync(step)).GetAsyncEnumerator());
+        Stream stream = new(
+            step,
+            JsonNode.Parse(await EncodeAsync(step))!,
+            (await SendAsync(step)).GetAsyncEnumerator()
+        );
         if (step.Path != "watch")
         {
             // It sends nothing while there is no leader, so nobody can tell when it has begun.
@@ -124,7 +152,11 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         Note(step, created);
 
         // Unlike etcd, RaftStore ends a watch whose owner loses the permission.
-        _watches.AddRange(created["code"] is null && created["canceled"] is null && step.User is null && _passwords.Count == 0 ? [stream] : []);
+        _watches.AddRange(
+            created["code"] is null && created["canceled"] is null && step.User is null && _passwords.Count == 0
+                ? [stream]
+                : []
+        );
     }
 
     /// <summary>Writes and deletes every key, and reads each watch up to there.</summary>
@@ -160,7 +192,9 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         }
     }
 
-    /// <summary>Begins a call that may have to wait, and returns once it has responded or has its place in the queue.</summary>
+    /// <summary>
+    /// Begins a call that may have to wait, and returns once it has responded or has its place in the queue.
+    /// </summary>
     private async Task EnqueueAsync(Step step)
     {
         JsonNode request = JsonNode.Parse(step.Request)!;
@@ -232,30 +266,39 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         await _end.CancelAsync();
     }
 
-    private static async Task<JsonObject> NextAsync(Stream stream) => await stream.Responses.MoveNextAsync() ? stream.Responses.Current : [];
+    private static async Task<JsonObject> NextAsync(Stream stream) =>
+        await stream.Responses.MoveNextAsync() ? stream.Responses.Current : [];
 
     private async Task<JsonNode?> FindAsync(string key) => (await AskAsync("kv/range", new { key }))["kvs"]?[0];
 
     private async Task<JsonNode?> OldestAsync(string name) => (await AskAsync("election/leader", new { name }))["kv"];
 
     /// <summary>Makes a call that is not written down.</summary>
-    private async Task<JsonObject> AskAsync(string path, object? request = null, string? user = null)
-        => await (await SendAsync(Step.Of(path, request, user))).FirstAsync();
+    private async Task<JsonObject> AskAsync(string path, object? request = null, string? user = null) =>
+        await (await SendAsync(Step.Of(path, request, user))).FirstAsync();
 
     /// <summary>Logs in if that is needed, and makes a call.</summary>
     private async Task<IAsyncEnumerable<JsonObject>> SendAsync(Step step)
     {
-        if (_checksPermissions && step.User is { } name && !_tokens.ContainsKey(name) && _passwords.TryGetValue(name, out string? password))
+        if (
+            _checksPermissions
+            && step.User is { } name
+            && !_tokens.ContainsKey(name)
+            && _passwords.TryGetValue(name, out string? password)
+        )
         {
             JsonObject login = await AskAsync("auth/authenticate", new { name, password });
-            _tokens[name] = (string?)login["token"] ?? throw new InvalidOperationException($"{name} cannot log in: {login}");
+            _tokens[name] = (string?)login["token"]
+                ?? throw new InvalidOperationException($"{name} cannot log in: {login}");
         }
 
-        return store.CallAsync(step.Path, await EncodeAsync(step), _tokens.GetValueOrDefault(step.User ?? ""), _end.Token).Select(response =>
-        {
-            _current = Math.Max(_current, Number(response["header"]?["revision"]));
-            return response;
-        });
+        return store
+            .CallAsync(step.Path, await EncodeAsync(step), _tokens.GetValueOrDefault(step.User ?? ""), _end.Token)
+            .Select(response =>
+            {
+                _current = Math.Max(_current, Number(response["header"]?["revision"]));
+                return response;
+            });
     }
 
     /// <summary>A step's request as it is sent.</summary>
@@ -263,40 +306,59 @@ internal sealed class Session(EtcdTransport store) : IDisposable
     {
         JsonNode request = JsonNode.Parse(step.Request)!;
         long created = step.Request.Contains("@created")
-            ? Number((await FindAsync((string)request["leader"]!["key"]!))?["create_revision"]) : 0;
+            ? Number((await FindAsync((string)request["leader"]!["key"]!))?["create_revision"])
+            : 0;
         return Map(request, "", (name, value) => value.ToString() switch
-        {
-            "@created" => created == 0 ? _first : created,
-            ['@', .. string offset] => Math.Max(_first - 1, _current + int.Parse(offset)),
-            string text when IsBytes(step, name) => Convert.ToBase64String(Encoding.Latin1.GetBytes(text)),
-            _ => value,
-        })!.ToJsonString();
+                {
+                    "@created" => created == 0 ? _first : created,
+                    ['@', .. string offset] => Math.Max(_first - 1, _current + int.Parse(offset)),
+                    string text when IsBytes(step, name) => Convert.ToBase64String(Encoding.Latin1.GetBytes(text)),
+                    _ => value,
+                })!
+            .ToJsonString();
     }
 
-    /// <summary>Writes a response down, without ids of members, the seconds that a lease has left, and the order of leases and their keys.</summary>
+    /// <summary>
+    /// Writes a response down, without ids of members, the seconds that a lease has left, and the order of leases and
+    /// their keys.
+    /// </summary>
     private void Note(Step step, JsonNode response)
     {
         JsonNode? plain = Map(response, "", (name, value) => name switch
-        {
-            "cluster_id" or "member_id" or "raft_term" => null,
-            "TTL" when step.Path == "lease/timetolive" => Math.Sign(Number(value)),
-            _ when RevisionFields.Contains(name) => Number(value) - _first + 1,
-            _ => IsBytes(step, name) ? Text(value) : value,
-        });
+            {
+                "cluster_id" or "member_id" or "raft_term" => null,
+                "TTL" when step.Path == "lease/timetolive" => Math.Sign(Number(value)),
+                _ when RevisionFields.Contains(name) => Number(value) - _first + 1,
+                _ => IsBytes(step, name) ? Text(value) : value,
+            });
         _transcript.Add($"{step}\n    {plain!.ToJsonString()}");
     }
 
     private static bool IsBytes(Step step, string field) =>
         field is "key" or "range_end" or "value" || (field == "name" && !step.Path.StartsWith("auth/"));
 
-    /// <summary>Copies JSON with its fields in order, and changes or drops its values. It also sorts the lists whose order etcd leaves open.</summary>
-    private static JsonNode? Map(JsonNode? node, string name, Func<string, JsonNode, JsonNode?> change) => node switch
-    {
-        null => null,
-        JsonObject fields => new JsonObject(fields.OrderBy(field => field.Key, StringComparer.Ordinal)
-            .Select(field => KeyValuePair.Create(field.Key, Map(field.Value, field.Key, change))).Where(field => field.Value is not null)),
-        JsonArray elements => new JsonArray([.. elements.Select(element => Map(element, name, change))
-            .OrderBy(element => name is "leases" or "keys" ? element!.ToJsonString() : "", StringComparer.Ordinal)]),
-        _ => change(name, node.DeepClone()),
-    };
+    /// <summary>
+    /// Copies JSON with its fields in order, and changes or drops its values. It also sorts the lists whose order etcd
+    /// leaves open.
+    /// </summary>
+    private static JsonNode? Map(JsonNode? node, string name, Func<string, JsonNode, JsonNode?> change) =>
+        node switch
+        {
+            null => null,
+            JsonObject fields => new JsonObject(
+                fields
+                    .OrderBy(field => field.Key, StringComparer.Ordinal)
+                    .Select(field => KeyValuePair.Create(field.Key, Map(field.Value, field.Key, change)))
+                    .Where(field => field.Value is not null)
+            ),
+            JsonArray elements => new JsonArray([
+                .. elements
+                    .Select(element => Map(element, name, change))
+                    .OrderBy(
+                        element => name is "leases" or "keys" ? element!.ToJsonString() : "",
+                        StringComparer.Ordinal
+                    ),
+            ]),
+            _ => change(name, node.DeepClone()),
+        };
 }

@@ -5,7 +5,9 @@ using RaftStore.Testing.Network;
 
 namespace RaftStore.Integration.Failover;
 
-/// <summary>Real processes and sockets: a dead leader is replaced without a timeout, and a live one is not replaced (ADR 32).</summary>
+/// <summary>
+/// Real processes and sockets: a dead leader is replaced without a timeout, and a live one is not replaced (ADR 32).
+/// </summary>
 public sealed class FailoverTests : IDisposable
 {
     private static readonly string[] LongTimeouts = ["--election-timeout-min", "4s", "--election-timeout-max", "5s"];
@@ -20,7 +22,11 @@ public sealed class FailoverTests : IDisposable
     [InlineData(3, true, false)]
     [InlineData(5, false, false)]
     [InlineData(3, false, true)]
-    public async Task Leader_EndsDuringWrites_EveryWriteSucceedsOnceAndNoneWaitsForATimeout(int size, bool hasProxies, bool isGraceful)
+    public async Task Leader_EndsDuringWrites_EveryWriteSucceedsOnceAndNoneWaitsForATimeout(
+        int size,
+        bool hasProxies,
+        bool isGraceful
+    )
     {
         TestCluster cluster = await StartAsync(size, hasProxies, LongTimeouts);
         for (int round = 0; round < 3; round++)
@@ -28,20 +34,24 @@ public sealed class FailoverTests : IDisposable
             TestNode leader = await cluster.LeaderAsync();
             long term = await cluster.TermAsync();
 
-            TimeSpan longest = await WriteDuringAsync(cluster, [.. cluster.Nodes.Where(node => node != leader)], async () =>
-            {
-                await Eventually.PassAsync(TimeSpan.FromSeconds(1));
-                if (isGraceful)
+            TimeSpan longest = await WriteDuringAsync(
+                cluster,
+                [.. cluster.Nodes.Where(node => node != leader)],
+                async () =>
                 {
-                    await leader.StopAsync();
-                }
-                else
-                {
-                    leader.Kill();
-                }
+                    await Eventually.PassAsync(TimeSpan.FromSeconds(1));
+                    if (isGraceful)
+                    {
+                        await leader.StopAsync();
+                    }
+                    else
+                    {
+                        leader.Kill();
+                    }
 
-                await Eventually.PassAsync(TimeSpan.FromMilliseconds(300));
-            });
+                    await Eventually.PassAsync(TimeSpan.FromMilliseconds(300));
+                }
+            );
 
             Report($"{leader.Name} ended; the slowest write took {longest.TotalMilliseconds:F0} ms");
             Assert.True(longest < TimeSpan.FromSeconds(3), $"a write took {longest}\n{cluster.Logs}");
@@ -57,10 +67,19 @@ public sealed class FailoverTests : IDisposable
         Requires.Programs("etcdctl");
         TestCluster cluster = await StartAsync(3, hasProxies: false, []);
         string endpoints = string.Join(',', cluster.Nodes.Select(node => node.ClientAddress));
-        using ServerProcess etcdctl = ServerProcess.StartProgram(
-            ["etcdctl", $"--endpoints={endpoints}", "--keepalive-time=10s", "--keepalive-timeout=2s", "watch", "--rev=1", "k"]);
+        using ServerProcess etcdctl = ServerProcess.StartProgram([
+            "etcdctl",
+            $"--endpoints={endpoints}",
+            "--keepalive-time=10s",
+            "--keepalive-timeout=2s",
+            "watch",
+            "--rev=1",
+            "k",
+        ]);
         await using RaftStoreClient client = new(endpoints);
-        await using IAsyncEnumerator<WatchUpdate> watch = client.WatchAsync("k", new WatchOptions { FromRevision = 1 }).GetAsyncEnumerator();
+        await using IAsyncEnumerator<WatchUpdate> watch = client
+            .WatchAsync("k", new WatchOptions { FromRevision = 1 })
+            .GetAsyncEnumerator();
         await ChangeAsync(cluster.Nodes[0], "nothing is frozen");
 
         // Each watch is on one of them.
@@ -83,7 +102,9 @@ public sealed class FailoverTests : IDisposable
             Assert.Equal(value, watch.Current.Changes[0].Entry.Value.ToString());
             long oursMs = clock.ElapsedMilliseconds;
             await etcdctl.PrintsAsync(value);
-            Report($"{value}: our client had the change after {oursMs} ms, and etcdctl after at most {clock.ElapsedMilliseconds} ms");
+            Report(
+                $"{value}: our client had the change after {oursMs} ms, and etcdctl after at most {clock.ElapsedMilliseconds} ms"
+            );
         }
     }
 
@@ -98,16 +119,40 @@ public sealed class FailoverTests : IDisposable
         await WriteDuringAsync(cluster, followers, async () =>
         {
             Task failover = FailOverAsync();
-            await Task.WhenAll(followers.Select(async node =>
-            {
-                using EtcdCaller etcd = new(node.ClientUrl);
-                await Task.WhenAll(
-                    RepeatAsync(() => etcd.CallAsync(EtcdMethods.Range, new() { Key = "k"u8.ToArray(), Serializable = true }, [new("hasleader", "true")])),
-                    RepeatAsync(async () => Assert.Equal(ServingStatus.Serving, (await etcd.CallAsync(EtcdMethods.HealthCheck, new())).Status)),
-                    RepeatAsync(async () => await node.Http.ExpectOkAsync(HttpMethod.Get, "/health")),
-                    RepeatAsync(async () =>
-                        Assert.Equal(409, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/held", """{"wait":"10ms"}""")).Status)));
-            }));
+            await Task.WhenAll(
+                followers.Select(async node =>
+                {
+                    using EtcdCaller etcd = new(node.ClientUrl);
+                    await Task.WhenAll(
+                        RepeatAsync(() =>
+                            etcd.CallAsync(
+                                EtcdMethods.Range,
+                                new() { Key = "k"u8.ToArray(), Serializable = true },
+                                [new("hasleader", "true")]
+                            )
+                        ),
+                        RepeatAsync(async () =>
+                            Assert.Equal(
+                                ServingStatus.Serving,
+                                (await etcd.CallAsync(EtcdMethods.HealthCheck, new())).Status
+                            )
+                        ),
+                        RepeatAsync(async () => await node.Http.ExpectOkAsync(HttpMethod.Get, "/health")),
+                        RepeatAsync(async () =>
+                            Assert.Equal(
+                                409,
+                                (
+                                    await node.Http.SendJsonAsync(
+                                        HttpMethod.Post,
+                                        "/v1/locks/held",
+                                        """{"wait":"10ms"}"""
+                                    )
+                                ).Status
+                            )
+                        )
+                    );
+                })
+            );
 
             async Task RepeatAsync(Func<Task> call)
             {
@@ -156,12 +201,17 @@ public sealed class FailoverTests : IDisposable
     [Fact]
     public async Task Links_ResetAtRandomUnderCpuOverload_CauseNoElection()
     {
-        TimeSpan duration = TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "60"));
+        TimeSpan duration = TimeSpan.FromSeconds(
+            int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "60")
+        );
         TestCluster cluster = await StartAsync(3, hasProxies: true, ["--enable-fault-injection"]);
         long term = await cluster.TermAsync();
         Random random = new(1);
         int resets = 0;
-        List<Process> burners = [.. Enumerable.Range(0, 4 * Environment.ProcessorCount).Select(_ => Process.Start("sha256sum", "/dev/zero"))];
+        List<Process> burners =
+        [
+            .. Enumerable.Range(0, 4 * Environment.ProcessorCount).Select(_ => Process.Start("sha256sum", "/dev/zero")),
+        ];
         _owned.AddRange(burners);
         try
         {
@@ -177,7 +227,8 @@ public sealed class FailoverTests : IDisposable
                     }
                     else
                     {
-                        await pair[0].Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"reset":["{{pair[1].Name}}"]}""");
+                        await pair[0]
+                            .Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"reset":["{{pair[1].Name}}"]}""");
                     }
                 }
             });
@@ -193,9 +244,15 @@ public sealed class FailoverTests : IDisposable
 
     private static void Report(string line) => TestContext.Current.TestOutputHelper!.WriteLine(line);
 
-    /// <summary>Writes through the nodes while a disturbance lasts. Every write must succeed, and take effect exactly once.</summary>
+    /// <summary>
+    /// Writes through the nodes while a disturbance lasts. Every write must succeed, and take effect exactly once.
+    /// </summary>
     /// <returns>How long the slowest write took.</returns>
-    private static async Task<TimeSpan> WriteDuringAsync(TestCluster cluster, IReadOnlyList<TestNode> nodes, Func<Task> disturb)
+    private static async Task<TimeSpan> WriteDuringAsync(
+        TestCluster cluster,
+        IReadOnlyList<TestNode> nodes,
+        Func<Task> disturb
+    )
     {
         // A node's first write is slow, because its code is compiled then.
         await Task.WhenAll(nodes.Select(node => cluster.PutAsync(node, "start", "")));

@@ -7,7 +7,10 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Integration.Fleet;
 
-/// <summary>A node restarts, and all its clients return at once. Each has its own connection with mutual TLS, and a lease (ADR 44).</summary>
+/// <summary>
+/// A node restarts, and all its clients return at once. Each has its own connection with mutual TLS, and a lease (ADR
+/// 44).
+/// </summary>
 public sealed class RestartTests : ILauncher, IDisposable
 {
     private static readonly int AgentCount = Knobs.Number("AGENTS") ?? 600;
@@ -36,7 +39,12 @@ public sealed class RestartTests : ILauncher, IDisposable
         await StartAsync();
         int first = await FindAsync(isLeader);
         TestNode node = _cluster.Nodes[first];
-        Agent[] agents = [.. Enumerable.Range(0, AgentCount).Select(_ => new Agent(attempt => Connect(first + (attempt % endpoints))))];
+        Agent[] agents =
+        [
+            .. Enumerable
+                .Range(0, AgentCount)
+                .Select(_ => new Agent(attempt => Connect(first + (attempt % endpoints)))),
+        ];
         using CancellationTokenSource end = new();
         try
         {
@@ -51,7 +59,12 @@ public sealed class RestartTests : ILauncher, IDisposable
             // Four more renewals take a whole TTL, so every lease from before the restart would have ended.
             int[] before = [.. agents.Select(agent => agent.Renewals)];
             await _cluster.HoldsAsync("every agent has renewed its lease four times, or has lost it", () =>
-                Task.FromResult(agents.Index().All(agent => agent.Item.Renewals >= before[agent.Index] + 4 || agent.Item.Running.IsCompleted)));
+                Task.FromResult(
+                    agents
+                        .Index()
+                        .All(agent => agent.Item.Renewals >= before[agent.Index] + 4 || agent.Item.Running.IsCompleted)
+                )
+            );
             Assert.Equal(0, agents.Count(agent => agent.Running.IsCompleted));
         }
         finally
@@ -66,27 +79,50 @@ public sealed class RestartTests : ILauncher, IDisposable
     {
         (int index, TestNode node) = _cluster.Nodes.Index().Single(node => arguments.Contains(node.Item.DataPath));
         return ServerProcess.Start([
-            .. arguments.Select(argument => argument == "--listen" ? "--metrics-listen" : argument), "--listen", $"https://127.0.0.1:{_tlsPorts[index]}",
-            "--tls-cert", $"{Certificates}/{node.Name}.crt", "--tls-key", $"{Certificates}/{node.Name}.key",
-            "--tls-client-ca", $"{Certificates}/ca.crt", "--tls-client-auth", "required"]);
+            .. arguments.Select(argument => argument == "--listen" ? "--metrics-listen" : argument),
+            "--listen",
+            $"https://127.0.0.1:{_tlsPorts[index]}",
+            "--tls-cert",
+            $"{Certificates}/{node.Name}.crt",
+            "--tls-key",
+            $"{Certificates}/{node.Name}.key",
+            "--tls-client-ca",
+            $"{Certificates}/ca.crt",
+            "--tls-client-auth",
+            "required",
+        ]);
     }
 
-    /// <summary>No server can save a lease that ends before the machine has computed the handshakes. At least two thirds of a lease remain at the kill, so
-    /// with this TTL, returning all at once may take twice as long as <paramref name="connecting"/> in turns did.</summary>
+    /// <summary>
+    /// No server can save a lease that ends before the machine has computed the handshakes. At least two thirds of a
+    /// lease remain at the kill, so with this TTL, returning all at once may take twice as long as
+    /// <paramref name="connecting"/> in turns did.
+    /// </summary>
     private static TimeSpan ChooseTtl(TimeSpan connecting)
     {
         int seconds = Knobs.Number("LEASE_SECONDS") ?? Math.Max(10, (int)(3 * connecting.TotalSeconds));
-        TestContext.Current.TestOutputHelper!.WriteLine($"{AgentCount} agents connected in {connecting.TotalSeconds:F1} s. Their leases last {seconds} s.");
+        TestContext.Current.TestOutputHelper!.WriteLine(
+            $"{AgentCount} agents connected in {connecting.TotalSeconds:F1} s. Their leases last {seconds} s."
+        );
         return TimeSpan.FromSeconds(seconds);
     }
 
     private async Task StartAsync()
     {
-        await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", Certificates, .. _cluster.Nodes.Select(node => node.Name)]);
+        await Programs.RunAsync([
+            .. Programs.Kvctl,
+            "tls",
+            "init",
+            Certificates,
+            .. _cluster.Nodes.Select(node => node.Name),
+        ]);
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "client", Certificates, "agent"]);
         _tls.Trust([X509CertificateLoader.LoadCertificateFromFile($"{Certificates}/ca.crt")]);
         _tls.ClientCertificateContext = SslStreamCertificateContext.Create(
-            X509Certificate2.CreateFromPemFile($"{Certificates}/agent.crt", $"{Certificates}/agent.key"), additionalCertificates: null, offline: true);
+            X509Certificate2.CreateFromPemFile($"{Certificates}/agent.crt", $"{Certificates}/agent.key"),
+            additionalCertificates: null,
+            offline: true
+        );
         _cluster.Nodes.ToList().ForEach(node => node.Start());
         await _cluster.AllReadyAsync();
     }
@@ -105,7 +141,8 @@ public sealed class RestartTests : ILauncher, IDisposable
         return node;
     }
 
-    private EtcdCaller Connect(int node) => new(new Uri($"https://127.0.0.1:{_tlsPorts[node % _tlsPorts.Length]}"), tls: _tls);
+    private EtcdCaller Connect(int node) =>
+        new(new Uri($"https://127.0.0.1:{_tlsPorts[node % _tlsPorts.Length]}"), tls: _tls);
 
     /// <param name="connect">Creates the connection for an attempt, counted from 0.</param>
     private sealed class Agent(Func<int, EtcdCaller> connect)
@@ -140,7 +177,9 @@ public sealed class RestartTests : ILauncher, IDisposable
         private async Task<bool> RenewUntilDisconnectedAsync(long lease, TimeSpan ttl, CancellationToken end)
         {
             using EtcdCaller etcd = _etcd;
-            using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = etcd.Open(EtcdMethods.LeaseKeepAlive);
+            using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = etcd.Open(
+                EtcdMethods.LeaseKeepAlive
+            );
             try
             {
                 Task<bool> next = call.ResponseStream.MoveNext(end);
@@ -157,7 +196,8 @@ public sealed class RestartTests : ILauncher, IDisposable
 
                 return true;
             }
-            catch (Exception failure) when (failure is RpcException or OperationCanceledException or IOException or InvalidOperationException)
+            catch (Exception failure)
+                when (failure is RpcException or OperationCanceledException or IOException or InvalidOperationException)
             {
                 return end.IsCancellationRequested;
             }

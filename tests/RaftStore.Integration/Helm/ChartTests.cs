@@ -65,7 +65,11 @@ public sealed class ChartTests : IAsyncDisposable
         END
         """;
 
-    private static readonly string[] Passwords = ["KVCTL_PASSWORD=long and secret", "KVCTL_NEW_PASSWORD=long and secret"];
+    private static readonly string[] Passwords =
+    [
+        "KVCTL_PASSWORD=long and secret",
+        "KVCTL_NEW_PASSWORD=long and secret",
+    ];
 
     private readonly TestKubernetes _kubernetes = new();
     private string[] _login = [];
@@ -82,7 +86,10 @@ public sealed class ChartTests : IAsyncDisposable
     [InlineData("insecure=true,backup.to=s3://bucket,backup.roleArn=arn:aws:iam::1:role/backups", "serviceAccountName")]
     [InlineData("insecure=true,backup.to=s3://bucket,backup.keepDaily=-1", "keepDaily")]
     [InlineData("insecure=true,readReplicas.count=65", "count")]
-    [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true,replicas=1,readReplicas.count=1", "readReplicas.count=0")]
+    [InlineData(
+        "insecure=true,backup.to=s3://bucket,restore.enabled=true,replicas=1,readReplicas.count=1",
+        "readReplicas.count=0"
+    )]
     [InlineData("insecure=true,backup.to=s3://bucket,networkPolicy.enabled=true", "networkPolicy.extraEgress")]
     [InlineData("insecure=true,extraContainers[0].image=shipper", "name")]
     [InlineData("insecure=true,backup.to=s3://bucket,dataKeySecret=key", "backup.keySecret")]
@@ -92,7 +99,12 @@ public sealed class ChartTests : IAsyncDisposable
     {
         Requires.Programs("helm");
 
-        (int code, string output) = await Programs.TryRunAsync("helm", "template", $"{Repository.Root}/{Chart}", $"--set={values}");
+        (int code, string output) = await Programs.TryRunAsync(
+            "helm",
+            "template",
+            $"{Repository.Root}/{Chart}",
+            $"--set={values}"
+        );
 
         Assert.True(code != 0 && output.Contains(advice), output);
     }
@@ -102,11 +114,24 @@ public sealed class ChartTests : IAsyncDisposable
     {
         Requires.Programs("helm");
 
-        string output = await Programs.RunAsync("helm", "template", $"{Repository.Root}/{Chart}", "--set=insecure=true,replicas=1,restore.enabled=true",
-            "--set=serviceAccountName=raftstore,backup.to=s3://bucket,backup.caSecret=ca,backup.roleArn=arn:aws:iam::1:role/backups,backup.keepDaily=0");
+        string output = await Programs.RunAsync(
+            "helm",
+            "template",
+            $"{Repository.Root}/{Chart}",
+            "--set=insecure=true,replicas=1,restore.enabled=true",
+            "--set=serviceAccountName=raftstore,backup.to=s3://bucket,backup.caSecret=ca,backup.roleArn=arn:aws:iam::1:role/backups,backup.keepDaily=0"
+        );
 
-        Assert.All(["AWS_CA_BUNDLE, value: /etc/raftstore/s3-ca/", "mountPath: /etc/raftstore/s3-ca,", "AWS_ROLE_ARN", "mountPath: /etc/raftstore/s3-token,",
-            "AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/raftstore/s3-token/token"], text => Assert.Equal(2, output.AsSpan().Count(text)));
+        Assert.All(
+            [
+                "AWS_CA_BUNDLE, value: /etc/raftstore/s3-ca/",
+                "mountPath: /etc/raftstore/s3-ca,",
+                "AWS_ROLE_ARN",
+                "mountPath: /etc/raftstore/s3-token,",
+                "AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/raftstore/s3-token/token",
+            ],
+            text => Assert.Equal(2, output.AsSpan().Count(text))
+        );
         Assert.Contains("serviceAccountToken: {path: token, audience: \"sts.amazonaws.com\"}", output);
         Assert.Equal("--backup-keep-daily=0", Assert.Single(Regex.Matches(output, @"--backup-keep\S*")).Value);
     }
@@ -117,15 +142,26 @@ public sealed class ChartTests : IAsyncDisposable
         Requires.Programs("helm");
         string[] template =
         [
-            "helm", "template", $"{Repository.Root}/{Chart}", "--set=insecure=true,extraContainers[0].name=beside,extraInitContainers[0].name=before",
+            "helm",
+            "template",
+            $"{Repository.Root}/{Chart}",
+            "--set=insecure=true,extraContainers[0].name=beside,extraInitContainers[0].name=before",
             "--set=extraVolumes[0].name=more,extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more",
         ];
 
         string withReplicas = await Programs.RunAsync([.. template, "--set=readReplicas.count=1"]);
-        string withRestore = await Programs.RunAsync([.. template, "--set=replicas=1,restore.enabled=true,backup.to=s3://bucket"]);
+        string withRestore = await Programs.RunAsync([
+            .. template,
+            "--set=replicas=1,restore.enabled=true,backup.to=s3://bucket",
+        ]);
 
-        Assert.All(["- name: beside", "- name: before", "- name: more", "- mountPath: /more"], text => Assert.Equal(2, withReplicas.AsSpan().Count(text)));
-        Assert.Matches(@"(?s)initContainers:\s+- name: before\s+- name: restore.*- mountPath: /more.* containers:.*- mountPath: /more", withRestore);
+        Assert.All(["- name: beside", "- name: before", "- name: more", "- mountPath: /more"], text =>
+            Assert.Equal(2, withReplicas.AsSpan().Count(text))
+        );
+        Assert.Matches(
+            @"(?s)initContainers:\s+- name: before\s+- name: restore.*- mountPath: /more.* containers:.*- mountPath: /more",
+            withRestore
+        );
     }
 
     [Fact]
@@ -134,10 +170,22 @@ public sealed class ChartTests : IAsyncDisposable
         Requires.Programs("helm");
 
         string output = await Programs.RunAsync(
-            "helm", "template", $"{Repository.Root}/{Chart}", "--set=tls.secretName=tls,readReplicas.count=1,access.enabled=true,dataKeySecret=key");
+            "helm",
+            "template",
+            $"{Repository.Root}/{Chart}",
+            "--set=tls.secretName=tls,readReplicas.count=1,access.enabled=true,dataKeySecret=key"
+        );
 
-        Assert.All(["--data-key-file=", "name: data-key, secret", "--issuer-token-file=", "name: kubernetes-token, projected", "kubernetes-ca.crt"],
-            text => Assert.Equal(2, output.AsSpan().Count(text)));
+        Assert.All(
+            [
+                "--data-key-file=",
+                "name: data-key, secret",
+                "--issuer-token-file=",
+                "name: kubernetes-token, projected",
+                "kubernetes-ca.crt",
+            ],
+            text => Assert.Equal(2, output.AsSpan().Count(text))
+        );
     }
 
     // The pods cannot reach the API server here, so they get its keys as a value. The suite Issuers fetches them.
@@ -147,7 +195,8 @@ public sealed class ChartTests : IAsyncDisposable
         const string Login = "Log in with a service account";
         const string More = "--set dataKeySecret=data-key --set-json access.kubernetes.jwks=$(cat jwks.json)";
         await _kubernetes.StartAsync();
-        await _kubernetes.RunAsync($"""
+        await _kubernetes.RunAsync(
+            $"""
             {Guide("Install with TLS")}
             kubectl create secret generic data-key --from-literal=key=$(openssl rand -hex 32)
             kubectl get --raw /openid/v1/jwks >jwks.json
@@ -155,10 +204,14 @@ public sealed class ChartTests : IAsyncDisposable
             cat >volume.yaml <<END
             {Guide(Login, block: 1)}END
             {Guide(Login, block: 2).Replace("kubectl logs web", "")}
-            """);
+            """
+        );
 
         Assert.Contains("revision 2, version 1", _kubernetes.Kubelet.LogOf("web"));
-        Assert.Equal("200 403 401", $"{await PutAsync("web", "shop/k")} {await PutAsync("web", "other")} {await PutAsync("default", "shop/k")}");
+        Assert.Equal(
+            "200 403 401",
+            $"{await PutAsync("web", "shop/k")} {await PutAsync("web", "other")} {await PutAsync("default", "shop/k")}"
+        );
         await _kubernetes.RunAsync("echo 'access: {prune: true, users: [], kubernetes: {rules: []}}' >less.yaml");
         await UpgradeAsync("replicas=3 -f less.yaml");
         Assert.Equal("401", await PutAsync("web", "shop/k"));
@@ -168,8 +221,24 @@ public sealed class ChartTests : IAsyncDisposable
         {
             string token = await _kubernetes.RunAsync($"kubectl create token {account} --audience raftstore");
             return await _kubernetes.Network.RunAsync(
-                "curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--cacert", $"{_kubernetes.Network.Directory}/ca.crt", "--oauth2-bearer", token.Trim(),
-                "--connect-to", $"::{await GetAsync("pod raftstore-1", "{.status.podIP}")}:", "-X", "PUT", "-d", "v", $"https://localhost:7400/v1/kv/{key}");
+                "curl",
+                "-s",
+                "-o",
+                "/dev/null",
+                "-w",
+                "%{http_code}",
+                "--cacert",
+                $"{_kubernetes.Network.Directory}/ca.crt",
+                "--oauth2-bearer",
+                token.Trim(),
+                "--connect-to",
+                $"::{await GetAsync("pod raftstore-1", "{.status.podIP}")}:",
+                "-X",
+                "PUT",
+                "-d",
+                "v",
+                $"https://localhost:7400/v1/kv/{key}"
+            );
         }
     }
 
@@ -178,7 +247,9 @@ public sealed class ChartTests : IAsyncDisposable
     public async Task Cluster_WithoutACommonNameAndWithExtras_GetsLargerVolumesAndShrinksToOne()
     {
         await _kubernetes.StartAsync();
-        await _kubernetes.RunAsync(Guide("Install with TLS").Replace("-subj /CN=raftstore-node", "-subj /") + ExtraValues);
+        await _kubernetes.RunAsync(
+            Guide("Install with TLS").Replace("-subj /CN=raftstore-node", "-subj /") + ExtraValues
+        );
         await UpgradeAsync("tls.secretName=raftstore-tls -f values.yaml");
         Assert.Equal("raftstore shipper", await GetAsync("pod raftstore-0", "{.spec.containers[*].name}"));
         await KvctlAsync(0, "put", "k", "kept");
@@ -188,8 +259,19 @@ public sealed class ChartTests : IAsyncDisposable
 
         // The volumes grow, and no pod restarts.
         string pods = await GetAsync("pods", "{.items[*].metadata.uid}");
-        Assert.Contains("docs/kubernetes-volumes.md", (await _kubernetes.TryRunAsync(HelmCommand("persistence.size=16Gi"))).Output);
-        await _kubernetes.RunAsync(string.Concat(Repository.Read("docs/kubernetes-volumes.md").Split("```sh\n").Skip(1).Select(text => text.Split("```")[0])));
+        Assert.Contains(
+            "docs/kubernetes-volumes.md",
+            (await _kubernetes.TryRunAsync(HelmCommand("persistence.size=16Gi"))).Output
+        );
+        await _kubernetes.RunAsync(
+            string.Concat(
+                Repository
+                    .Read("docs/kubernetes-volumes.md")
+                    .Split("```sh\n")
+                    .Skip(1)
+                    .Select(text => text.Split("```")[0])
+            )
+        );
         Assert.Equal(pods, await GetAsync("pods", "{.items[*].metadata.uid}"));
 
         // A new pod rejoins with its DNS name, and its new volume has the new size.
@@ -212,10 +294,17 @@ public sealed class ChartTests : IAsyncDisposable
     {
         await _kubernetes.StartAsync();
         await _kubernetes.RunAsync(hasTlsAndUsers ? Guide("Install with TLS") : PrometheusOperator);
-        string notes = await UpgradeAsync(hasTlsAndUsers ? "tls.secretName=raftstore-tls" : "insecure=true,serviceMonitor.enabled=true");
+        string notes = await UpgradeAsync(
+            hasTlsAndUsers ? "tls.secretName=raftstore-tls" : "insecure=true,serviceMonitor.enabled=true"
+        );
         await HasVotersAsync("1 2 3");
         await KvctlAsync(0, "put", "k", "kept", "--endpoints", Regex.Match(notes, @"https?://\S+:7400").Value);
-        Assert.Equal("abc", string.Concat((await GetAsync("pods", "{.items[*].spec.nodeName}")).Split(' ').Select(node => node[0]).Order()));
+        Assert.Equal(
+            "abc",
+            string.Concat(
+                (await GetAsync("pods", "{.items[*].spec.nodeName}")).Split(' ').Select(node => node[0]).Order()
+            )
+        );
         await _kubernetes.RunAsync("kubectl wait pdb/raftstore --for='jsonpath={.status.disruptionsAllowed}=1'");
         await (hasTlsAndUsers ? OpenDashboardAsync() : ScrapeAsync());
         await (hasTlsAndUsers ? EnableUsersAsync() : Task.CompletedTask);
@@ -252,24 +341,36 @@ public sealed class ChartTests : IAsyncDisposable
         await _kubernetes.StartAsync();
         await _kubernetes.RunAsync(Guide("Install with TLS"));
         await UpgradeAsync("'tls.secretName=raftstore-tls,leaderZones={b,c},readReplicas.count=1'");
-        await HasMembersAsync("voters' zones and priorities", "a: b:2 c:1",
-            member => member["readReplica"] is null ? $"{member["zone"]}:{member["leaderPriority"]}" : null);
+        await HasMembersAsync("voters' zones and priorities", "a: b:2 c:1", member =>
+            member["readReplica"] is null ? $"{member["zone"]}:{member["leaderPriority"]}" : null
+        );
         await EnableUsersAsync();
         await UpgradeAsync("readReplicas.count=3");
-        await HasMembersAsync("replicas' zones", "a b c", member => member["readReplica"] is null ? null : (string?)member["zone"]);
+        await HasMembersAsync("replicas' zones", "a b c", member =>
+            member["readReplica"] is null ? null : (string?)member["zone"]
+        );
         await _kubernetes.RunAsync("kubectl wait pdb/raftstore --for='jsonpath={.status.expectedPods}=3'");
-        string[] throughReplicas = ["--endpoints", $"https://raftstore-read.{TestKubernetes.Namespace}.svc:7400", "--timeout", "30s"];
+        string[] throughReplicas =
+        [
+            "--endpoints",
+            $"https://raftstore-read.{TestKubernetes.Namespace}.svc:7400",
+            "--timeout",
+            "30s",
+        ];
         await KvctlAsync(0, ["put", "k", "kept", .. throughReplicas]);
         Assert.Equal("kept", await KvctlAsync(0, ["get", "k", .. throughReplicas]));
 
         // The job that shrinks the voters must leave the replicas alone.
         Assert.Equal("", await KvctlAsync(0, "member", "retain", "raftstore-0", "raftstore-1", "raftstore-2"));
 
-        // A replica dies, and its new pod has an empty directory and another address. Pods that are stopped leave the cluster.
+        // A replica dies, and its new pod has an empty directory and another address. Pods that are stopped leave the
+        // cluster.
         _kubernetes.Kubelet.Crash("raftstore-read-0");
         await _kubernetes.RunAsync("kubectl delete pod raftstore-read-0");
         await UpgradeAsync("readReplicas.count=1");
-        await HasMembersAsync("replicas' ids", "7", member => member["readReplica"] is null ? null : (string?)member["id"]);
+        await HasMembersAsync("replicas' ids", "7", member =>
+            member["readReplica"] is null ? null : (string?)member["id"]
+        );
         await UpgradeAsync("readReplicas.count=0");
         await HasVotersAsync("1 2 3");
     }
@@ -291,8 +392,9 @@ public sealed class ChartTests : IAsyncDisposable
 
         // A member that would stay is down.
         _kubernetes.Kubelet.Crash("raftstore-1");
-        await Eventually.HoldsAsync(
-            "the leader notices", async () => (await TryKvctlAsync(0, "member", "list")).Output.Contains(" down"));
+        await Eventually.HoldsAsync("the leader notices", async () =>
+            (await TryKvctlAsync(0, "member", "list")).Output.Contains(" down")
+        );
         Assert.NotEqual(0, (await _kubernetes.TryRunAsync(HelmCommand("replicas=3"))).Code);
         Assert.Contains("Check raftstore-1 with kvctl status", _kubernetes.Kubelet.Logs);
         Assert.Equal("5", await GetAsync("statefulset/raftstore", "{.spec.replicas}"));
@@ -306,11 +408,24 @@ public sealed class ChartTests : IAsyncDisposable
         // A majority loses its volumes. The empty pods neither form a cluster nor get a vote.
         _kubernetes.Kubelet.Crash("raftstore-1");
         _kubernetes.Kubelet.Crash("raftstore-2");
-        await _kubernetes.RunAsync("kubectl delete --wait=false pvc data-raftstore-1 data-raftstore-2; kubectl delete pod raftstore-1 raftstore-2");
-        await Eventually.HoldsAsync("both wait", () => Enumerable.Range(1, 2).All(
-            pod => _kubernetes.Kubelet.LogOf($"raftstore-{pod}").Contains("waiting to join")), () => _kubernetes.Kubelet.Logs);
-        Assert.Equal("False False", await GetAsync("pod raftstore-1 raftstore-2", "{.items[*].status.conditions[0].status}"));
-        await _kubernetes.RunAsync(Guide("A lost majority") + "kubectl rollout status statefulset/raftstore --timeout=2m");
+        await _kubernetes.RunAsync(
+            "kubectl delete --wait=false pvc data-raftstore-1 data-raftstore-2; kubectl delete pod raftstore-1 raftstore-2"
+        );
+        await Eventually.HoldsAsync(
+            "both wait",
+            () =>
+                Enumerable
+                    .Range(1, 2)
+                    .All(pod => _kubernetes.Kubelet.LogOf($"raftstore-{pod}").Contains("waiting to join")),
+            () => _kubernetes.Kubelet.Logs
+        );
+        Assert.Equal(
+            "False False",
+            await GetAsync("pod raftstore-1 raftstore-2", "{.items[*].status.conditions[0].status}")
+        );
+        await _kubernetes.RunAsync(
+            Guide("A lost majority") + "kubectl rollout status statefulset/raftstore --timeout=2m"
+        );
         Assert.Equal("kept", await KvctlAsync(2, "get", "k"));
 
         // That procedure used kubectl scale, which must not lock Helm out.
@@ -331,7 +446,9 @@ public sealed class ChartTests : IAsyncDisposable
         Assert.Contains(".snap.enc-", await KvctlAsync(0, "backup", "list"));
 
         await _kubernetes.RunAsync("helm uninstall raftstore --wait; kubectl delete pvc data-raftstore-0 --timeout=2m");
-        await _kubernetes.RunAsync($"echo 'restore: {{args: [--revision={revision}]}}' >>values.yaml\n{Guide("Restore")}");
+        await _kubernetes.RunAsync(
+            $"echo 'restore: {{args: [--revision={revision}]}}' >>values.yaml\n{Guide("Restore")}"
+        );
 
         await HasVotersAsync("1 2 3");
         Assert.Equal("kept", await KvctlAsync(2, "get", "k"));
@@ -347,12 +464,14 @@ public sealed class ChartTests : IAsyncDisposable
         return Regex.Matches(section, @"(?s)```\w+\n(.*?)```")[block].Groups[1].Value;
     }
 
-    private static string HelmCommand(string values) => $"helm upgrade --install raftstore {Chart} --reuse-values --wait --timeout 2m --set {values}";
+    private static string HelmCommand(string values) =>
+        $"helm upgrade --install raftstore {Chart} --reuse-values --wait --timeout 2m --set {values}";
 
     /// <returns>The chart's notes.</returns>
     private Task<string> UpgradeAsync(string values) => _kubernetes.RunAsync(HelmCommand(values));
 
-    private Task<string> GetAsync(string what, string path) => _kubernetes.RunAsync($"kubectl get {what} -o 'jsonpath={path}'");
+    private Task<string> GetAsync(string what, string path) =>
+        _kubernetes.RunAsync($"kubectl get {what} -o 'jsonpath={path}'");
 
     private Task<(int Code, string Output)> TryKvctlAsync(int pod, params string[] arguments) =>
         _kubernetes.Kubelet.ExecAsync($"raftstore-{pod}", Passwords, ["kvctl", .. arguments, .. _login]);
@@ -360,7 +479,10 @@ public sealed class ChartTests : IAsyncDisposable
     private async Task<string> KvctlAsync(int pod, params string[] arguments)
     {
         (int code, string output) = await TryKvctlAsync(pod, arguments);
-        Assert.True(code == 0, $"kvctl {string.Join(' ', arguments)} exited with {code}:\n{output}\n{_kubernetes.Kubelet.Logs}");
+        Assert.True(
+            code == 0,
+            $"kvctl {string.Join(' ', arguments)} exited with {code}:\n{output}\n{_kubernetes.Kubelet.Logs}"
+        );
         return output;
     }
 
@@ -368,28 +490,51 @@ public sealed class ChartTests : IAsyncDisposable
     private Task PrintsAsync(string text, params string[] arguments)
     {
         string output = "";
-        return Eventually.HoldsAsync($"kvctl prints '{text}'",
+        return Eventually.HoldsAsync(
+            $"kvctl prints '{text}'",
             async () => (output = (await TryKvctlAsync(0, arguments)).Output).Contains(text),
-            () => $"{output}\n{_kubernetes.Kubelet.Logs}");
+            () => $"{output}\n{_kubernetes.Kubelet.Logs}"
+        );
     }
 
     /// <summary>Waits until the members have these ids, and all are healthy voters.</summary>
     private Task HasVotersAsync(string ids)
     {
         (int Code, string Output) list = default;
-        return Eventually.HoldsAsync($"the voters are {ids}", async () => (list = await TryKvctlAsync(0, "member", "list", "-o", "json")).Code == 0
-            && string.Join(' ', JsonNode.Parse(list.Output)!["members"]!.AsArray()
-                .Select(member => (string?)member!["role"] == "voter" && (bool?)member["healthy"] == true ? member["id"] : "-")) == ids,
-            () => $"{list.Output}\n{_kubernetes.Kubelet.Logs}");
+        return Eventually.HoldsAsync(
+            $"the voters are {ids}",
+            async () =>
+                (list = await TryKvctlAsync(0, "member", "list", "-o", "json")).Code == 0
+                && string.Join(
+                    ' ',
+                    JsonNode.Parse(list.Output)!["members"]!
+                        .AsArray()
+                        .Select(member =>
+                            (string?)member!["role"] == "voter" && (bool?)member["healthy"] == true ? member["id"] : "-"
+                        )
+                ) == ids,
+            () => $"{list.Output}\n{_kubernetes.Kubelet.Logs}"
+        );
     }
 
     /// <summary>Waits until the members' descriptions, sorted and without nulls, are as expected.</summary>
     private Task HasMembersAsync(string what, string expected, Func<JsonNode, string?> describe)
     {
         (int Code, string Output) list = default;
-        return Eventually.HoldsAsync($"the {what} are {expected}", async () => (list = await TryKvctlAsync(0, "member", "list", "-o", "json")).Code == 0
-            && string.Join(' ', JsonNode.Parse(list.Output)!["members"]!.AsArray().Select(member => describe(member!)).OfType<string>().Order()) == expected,
-            () => $"{list.Output}\n{_kubernetes.Kubelet.Logs}");
+        return Eventually.HoldsAsync(
+            $"the {what} are {expected}",
+            async () =>
+                (list = await TryKvctlAsync(0, "member", "list", "-o", "json")).Code == 0
+                && string.Join(
+                    ' ',
+                    JsonNode.Parse(list.Output)!["members"]!
+                        .AsArray()
+                        .Select(member => describe(member!))
+                        .OfType<string>()
+                        .Order()
+                ) == expected,
+            () => $"{list.Output}\n{_kubernetes.Kubelet.Logs}"
+        );
     }
 
     private async Task EnableUsersAsync()
@@ -402,21 +547,27 @@ public sealed class ChartTests : IAsyncDisposable
         _login = ["--user", "admin"];
     }
 
-    // No network plugin enforces the policy here. So the API server evaluates its selectors, for the members, the job and another release's pod.
+    // No network plugin enforces the policy here. So the API server evaluates its selectors, for the members, the job
+    // and another release's pod.
     private async Task AssertPolicyAsync()
     {
-        await _kubernetes.RunAsync("""
+        await _kubernetes.RunAsync(
+            """
             for object in raftstore.server raftstore.read-replica raftstore.scale-down other.server; do
               kubectl create configmap $object
               kubectl label configmap $object app.kubernetes.io/name=raftstore app.kubernetes.io/instance=${object%.*} app.kubernetes.io/component=${object#*.}
             done
-            """);
+            """
+        );
         JsonNode policy = JsonNode.Parse(await GetAsync("networkpolicy/raftstore", "{.spec}"))!;
 
         const string Members = "raftstore.read-replica raftstore.server";
         const string Release = "raftstore.read-replica raftstore.scale-down raftstore.server";
         Assert.Equal(Release, await SelectAsync(policy["podSelector"]!));
-        Assert.Equal([$"7500: {Members}", $"7400: {Release}, shop", "7401: monitoring"], await DescribeAsync(policy["ingress"]!, "from"));
+        Assert.Equal(
+            [$"7500: {Members}", $"7400: {Release}, shop", "7401: monitoring"],
+            await DescribeAsync(policy["ingress"]!, "from")
+        );
         Assert.Equal([$"7400 7500: {Members}", "53 53: "], await DescribeAsync(policy["egress"]!, "to"));
 
         async Task<List<string>> DescribeAsync(JsonNode rules, string direction)
@@ -431,7 +582,9 @@ public sealed class ChartTests : IAsyncDisposable
                     peers.Add(space ?? await SelectAsync(peer["podSelector"]!));
                 }
 
-                lines.Add($"{string.Join(' ', rule["ports"]!.AsArray().Select(port => port!["port"]))}: {string.Join(", ", peers)}");
+                lines.Add(
+                    $"{string.Join(' ', rule["ports"]!.AsArray().Select(port => port!["port"]))}: {string.Join(", ", peers)}"
+                );
             }
 
             return lines;
@@ -439,10 +592,16 @@ public sealed class ChartTests : IAsyncDisposable
 
         Task<string> SelectAsync(JsonNode selector)
         {
-            IEnumerable<string> labels = selector["matchLabels"]!.AsObject().Select(label => $"{label.Key}={label.Value}");
-            IEnumerable<string> sets = (selector["matchExpressions"]?.AsArray() ?? []).Select(
-                set => $"{set!["key"]} {((string)set["operator"]!).ToLowerInvariant()} ({string.Join(',', set["values"]!.AsArray())})");
-            return GetAsync($"configmaps -l '{string.Join(',', [.. labels, .. sets, "!helm.sh/chart"])}'", "{.items[*].metadata.name}");
+            IEnumerable<string> labels = selector["matchLabels"]!
+                .AsObject()
+                .Select(label => $"{label.Key}={label.Value}");
+            IEnumerable<string> sets = (selector["matchExpressions"]?.AsArray() ?? []).Select(set =>
+                $"{set!["key"]} {((string)set["operator"]!).ToLowerInvariant()} ({string.Join(',', set["values"]!.AsArray())})"
+            );
+            return GetAsync(
+                $"configmaps -l '{string.Join(',', [.. labels, .. sets, "!helm.sh/chart"])}'",
+                "{.items[*].metadata.name}"
+            );
         }
     }
 
@@ -453,8 +612,18 @@ public sealed class ChartTests : IAsyncDisposable
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "client", files, "alice"]);
         await _kubernetes.RunAsync(Guide("The dashboard").Split('\n')[0] + " -passout pass:secret");
         string status = await _kubernetes.Network.RunAsync(
-            "curl", "-sS", "--cacert", $"{files}/ca.crt", "--cert-type", "P12", "--cert", $"{files}/alice.p12:secret",
-            "--connect-to", $"::{await GetAsync("pod raftstore-0", "{.status.podIP}")}:", "https://localhost:7400/ui/proxy/2/v1/status");
+            "curl",
+            "-sS",
+            "--cacert",
+            $"{files}/ca.crt",
+            "--cert-type",
+            "P12",
+            "--cert",
+            $"{files}/alice.p12:secret",
+            "--connect-to",
+            $"::{await GetAsync("pod raftstore-0", "{.status.podIP}")}:",
+            "https://localhost:7400/ui/proxy/2/v1/status"
+        );
         Assert.Contains("\"name\":\"raftstore-1\"", status);
     }
 
@@ -462,15 +631,29 @@ public sealed class ChartTests : IAsyncDisposable
     private async Task ScrapeAsync()
     {
         await _kubernetes.RunAsync(Guide("Monitoring"));
-        Assert.Equal("RaftStoreQuorumLost", await GetAsync("prometheusrule/raftstore", "{.spec.groups[0].rules[0].alert}"));
+        Assert.Equal(
+            "RaftStoreQuorumLost",
+            await GetAsync("prometheusrule/raftstore", "{.spec.groups[0].rules[0].alert}")
+        );
         JsonNode monitor = JsonNode.Parse(await GetAsync("servicemonitor/raftstore", "{.spec}"))!;
-        string selector = string.Join(',', monitor["selector"]!["matchLabels"]!.AsObject().Select(label => $"{label.Key}={label.Value}"));
-        string port = await GetAsync($"endpointslices -l {selector}", $"{{.items[0].ports[?(@.name==\"{monitor["endpoints"]![0]!["port"]}\")].port}}");
-        string[] addresses = (await GetAsync($"endpointslices -l {selector}", "{.items[*].endpoints[*].addresses[0]}")).Split(' ');
+        string selector = string.Join(
+            ',',
+            monitor["selector"]!["matchLabels"]!.AsObject().Select(label => $"{label.Key}={label.Value}")
+        );
+        string port = await GetAsync(
+            $"endpointslices -l {selector}",
+            $"{{.items[0].ports[?(@.name==\"{monitor["endpoints"]![0]!["port"]}\")].port}}"
+        );
+        string[] addresses = (
+            await GetAsync($"endpointslices -l {selector}", "{.items[*].endpoints[*].addresses[0]}")
+        ).Split(' ');
         Assert.Equal(3, addresses.Length);
         foreach (string address in addresses)
         {
-            Assert.Contains("raftstore_", await _kubernetes.Network.RunAsync("curl", "-fsS", $"http://{address}:{port}/metrics"));
+            Assert.Contains(
+                "raftstore_",
+                await _kubernetes.Network.RunAsync("curl", "-fsS", $"http://{address}:{port}/metrics")
+            );
         }
     }
 }

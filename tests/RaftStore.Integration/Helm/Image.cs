@@ -2,8 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Integration.Helm;
 
-/// <summary>A root file system that stands in for the container image: our two programs in <c>/usr/bin</c>, this machine's libraries, and no shell. Only root
-/// can write to it. All containers share it, and each has its own mounts.</summary>
+/// <summary>
+/// A root file system that stands in for the container image: our two programs in <c>/usr/bin</c>, this machine's
+/// libraries, and no shell. Only root can write to it. All containers share it, and each has its own mounts.
+/// </summary>
 internal sealed class Image
 {
     public const string Entrypoint = "/usr/bin/raftstore";
@@ -11,7 +13,10 @@ internal sealed class Image
     private readonly string _root;
     private readonly List<(string Source, string Target)> _mounts =
     [
-        ("/usr/lib", "/usr/lib"), ("/proc", "/proc"), ("/sys", "/sys"), ("/dev", "/dev"),
+        ("/usr/lib", "/usr/lib"),
+        ("/proc", "/proc"),
+        ("/sys", "/sys"),
+        ("/dev", "/dev"),
         (Path.GetFullPath($"{RuntimeEnvironment.GetRuntimeDirectory()}/../../.."), "/opt/dotnet"),
     ];
 
@@ -28,11 +33,20 @@ internal sealed class Image
             _mounts.Add(("/lib64", "/lib64"));
         }
 
-        foreach ((string name, string path) in new[] { ("raftstore", ServerProgram.Command[^1]), ("kvctl", Programs.Kvctl[^1]) })
+        foreach (
+            (string name, string path) in new[]
+            {
+                ("raftstore", ServerProgram.Command[^1]),
+                ("kvctl", Programs.Kvctl[^1]),
+            }
+        )
         {
             // A build has an executable beside its assembly.
             _mounts.Add((Path.GetDirectoryName(path)!, $"/opt/{name}"));
-            File.CreateSymbolicLink($"{root}/usr/bin/{name}", $"/opt/{name}/{Path.GetFileName(path).Replace(".dll", "")}");
+            File.CreateSymbolicLink(
+                $"{root}/usr/bin/{name}",
+                $"/opt/{name}/{Path.GetFileName(path).Replace(".dll", "")}"
+            );
         }
     }
 
@@ -46,14 +60,33 @@ internal sealed class Image
     /// <summary>The command that runs a container.</summary>
     /// <param name="user">UID:GID.</param>
     /// <param name="environment">NAME=VALUE. Nothing is inherited.</param>
-    public string[] Command(string user, IEnumerable<(string Source, string Target)> volumes, IEnumerable<string> environment, IEnumerable<string> command)
+    public string[] Command(
+        string user,
+        IEnumerable<(string Source, string Target)> volumes,
+        IEnumerable<string> environment,
+        IEnumerable<string> command
+    )
     {
-        IEnumerable<string> mounts = _mounts.Concat(volumes).Select(mount => $"mount --mkdir --rbind '{mount.Source}' '{_root}{mount.Target}'");
+        IEnumerable<string> mounts = _mounts
+            .Concat(volumes)
+            .Select(mount => $"mount --mkdir --rbind '{mount.Source}' '{_root}{mount.Target}'");
         return
         [
-            "unshare", "--mount", "sh", "-ec", $"{string.Join('\n', mounts)}\nexec env -i \"$@\"", "sh",
-            "PATH=/usr/bin:/usr/sbin", "HOME=/", "DOTNET_ROOT=/opt/dotnet", .. environment,
-            "chroot", $"--userspec={user}", "--groups=", _root, .. command,
+            "unshare",
+            "--mount",
+            "sh",
+            "-ec",
+            $"{string.Join('\n', mounts)}\nexec env -i \"$@\"",
+            "sh",
+            "PATH=/usr/bin:/usr/sbin",
+            "HOME=/",
+            "DOTNET_ROOT=/opt/dotnet",
+            .. environment,
+            "chroot",
+            $"--userspec={user}",
+            "--groups=",
+            _root,
+            .. command,
         ];
     }
 }

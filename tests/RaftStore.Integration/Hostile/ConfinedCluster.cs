@@ -6,14 +6,21 @@ using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Integration.Hostile;
 
-/// <summary>Three nodes with TLS and users, each in its own cgroup. They have the default settings, and find their memory limit themselves.</summary>
+/// <summary>
+/// Three nodes with TLS and users, each in its own cgroup. They have the default settings, and find their memory limit
+/// themselves.
+/// </summary>
 internal sealed class ConfinedCluster : ILauncher, IDisposable
 {
     public const int Size = 3;
     public const long LimitBytes = 512 << 20;
 
-    /// <summary>Hostile accounts may read and write the keys with these prefixes: many short ones, and long ones that fill the store.</summary>
-    public const string ShortKeys = "shared/short/", LongKeys = "shared/long/";
+    /// <summary>
+    /// Hostile accounts may read and write the keys with these prefixes: many short ones, and long ones that fill the
+    /// store.
+    /// </summary>
+    public const string ShortKeys = "shared/short/",
+        LongKeys = "shared/long/";
 
     public const int ShortKeyCount = 100_000;
 
@@ -38,7 +45,13 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
             _groups.Add(Cgroup.Create(LimitBytes));
         }
 
-        await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", Certificates, .. Cluster.Nodes.Select(node => node.Name)]);
+        await Programs.RunAsync([
+            .. Programs.Kvctl,
+            "tls",
+            "init",
+            Certificates,
+            .. Cluster.Nodes.Select(node => node.Name),
+        ]);
         _authorities.ImportFromPemFile($"{Certificates}/ca.crt");
         Cluster.Nodes.ToList().ForEach(node => node.Start());
         await Cluster.AllReadyAsync();
@@ -50,10 +63,24 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     {
         int index = Cluster.Nodes.Index().Single(node => arguments.Contains(node.Item.DataPath)).Index;
         string files = $"{Certificates}/{Cluster.Nodes[index].Name}";
-        return ServerProcess.Start([
-            .. arguments.Select(argument => argument == "--listen" ? "--metrics-listen" : argument), "--listen", $"https://{EndpointOf(index)}",
-            "--tls-cert", $"{files}.crt", "--tls-key", $"{files}.key",
-            "--peer-tls-cert", $"{files}-peer.crt", "--peer-tls-key", $"{files}-peer.key", "--peer-tls-ca", $"{Certificates}/ca.crt"], _groups[index].Runner);
+        return ServerProcess.Start(
+            [
+                .. arguments.Select(argument => argument == "--listen" ? "--metrics-listen" : argument),
+                "--listen",
+                $"https://{EndpointOf(index)}",
+                "--tls-cert",
+                $"{files}.crt",
+                "--tls-key",
+                $"{files}.key",
+                "--peer-tls-cert",
+                $"{files}-peer.crt",
+                "--peer-tls-key",
+                $"{files}-peer.key",
+                "--peer-tls-ca",
+                $"{Certificates}/ca.crt",
+            ],
+            _groups[index].Runner
+        );
     }
 
     public async Task<string> AddUserAsync(string name, string prefix)
@@ -65,16 +92,27 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     /// <summary>Writes keys that do not compress, until they take this share of the quota.</summary>
     public async Task FillAsync(double share, Random random)
     {
-        const int ValueBytes = 8 << 10, Overhead = 100;
+        const int ValueBytes = 8 << 10,
+            Overhead = 100;
         using AccountClient root = Connect(0, _rootToken);
-        await root.WriteAsync(Enumerable.Range(0, ShortKeyCount).Select(index => Operations.Put($"{ShortKeys}{index}", "short"u8.ToArray())), Overhead);
+        await root.WriteAsync(
+            Enumerable
+                .Range(0, ShortKeyCount)
+                .Select(index => Operations.Put($"{ShortKeys}{index}", "short"u8.ToArray())),
+            Overhead
+        );
         Dictionary<string, double> metrics = await root.MetricsAsync();
         Assert.InRange(metrics["raftstore_memory_limit_bytes"], LimitBytes / 2, LimitBytes);
 
         byte[] value = new byte[ValueBytes];
         random.NextBytes(value);
-        int count = (int)((share * metrics["raftstore_quota_limit_bytes"]) - metrics["raftstore_quota_live_bytes"]) / (ValueBytes + Overhead);
-        await root.WriteAsync(Enumerable.Range(0, count).Select(index => Operations.Put($"{LongKeys}{index}", value)), ValueBytes);
+        int count =
+            (int)((share * metrics["raftstore_quota_limit_bytes"]) - metrics["raftstore_quota_live_bytes"])
+            / (ValueBytes + Overhead);
+        await root.WriteAsync(
+            Enumerable.Range(0, count).Select(index => Operations.Put($"{LongKeys}{index}", value)),
+            ValueBytes
+        );
     }
 
     public IPEndPoint EndpointOf(int node) => new(IPAddress.Loopback, _tlsPorts[node]);
@@ -87,7 +125,12 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     }
 
     /// <param name="open">Opens the client's sockets; null for ordinary ones.</param>
-    public AccountClient Connect(int node, string? token, Func<Task<Socket>>? open = null, CancellationToken cancel = default)
+    public AccountClient Connect(
+        int node,
+        string? token,
+        Func<Task<Socket>>? open = null,
+        CancellationToken cancel = default
+    )
     {
         SocketsHttpHandler handler = new()
         {

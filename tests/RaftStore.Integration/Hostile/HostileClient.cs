@@ -18,7 +18,9 @@ internal sealed record HostileAccount(string Name, string Token, IPAddress Addre
         $"{Name}: {string.Join(", ", Outcomes.OrderByDescending(pair => pair.Value).Select(pair => $"{pair.Value} {pair.Key}"))}";
 }
 
-/// <summary>One round of an attack on one node. It keeps what it opens until the round is over, and ignores refusals.</summary>
+/// <summary>
+/// One round of an attack on one node. It keeps what it opens until the round is over, and ignores refusals.
+/// </summary>
 internal sealed class HostileClient : IDisposable
 {
     private readonly ConfinedCluster _cluster;
@@ -46,7 +48,9 @@ internal sealed class HostileClient : IDisposable
 
     public async Task<Socket> OpenSocketAsync()
     {
-        Socket socket = Hold(new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true });
+        Socket socket = Hold(
+            new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }
+        );
         socket.Bind(new IPEndPoint(Account.Address, 0));
         await socket.ConnectAsync(_cluster.EndpointOf(_node), Over);
         return socket;
@@ -61,27 +65,31 @@ internal sealed class HostileClient : IDisposable
 
     /// <summary>Runs a step this many times, or until the round is over.</summary>
     public Task RepeatAsync(int times, int atOnce, Func<int, Task> step) => Concurrently.RunAsync(atOnce, async first =>
-    {
-        for (long index = first; index < times && !Over.IsCancellationRequested; index += atOnce)
         {
-            string outcome = await OutcomeOfAsync(step, (int)index);
-            if (!Over.IsCancellationRequested)
+            for (long index = first; index < times && !Over.IsCancellationRequested; index += atOnce)
             {
-                Account.Outcomes.AddOrUpdate(outcome, 1, (_, count) => count + 1);
-            }
+                string outcome = await OutcomeOfAsync(step, (int)index);
+                if (!Over.IsCancellationRequested)
+                {
+                    Account.Outcomes.AddOrUpdate(outcome, 1, (_, count) => count + 1);
+                }
 
-            if (outcome != "ok")
-            {
-                // The clients share the machine with the nodes. Without a pause, they would mostly attack its scheduler.
-                await Eventually.PassAsync(TimeSpan.FromMilliseconds(50));
+                if (outcome != "ok")
+                {
+                    // The clients share the machine with the nodes. Without a pause, they would mostly attack its
+                    // scheduler.
+                    await Eventually.PassAsync(TimeSpan.FromMilliseconds(50));
+                }
             }
-        }
-    });
+        });
 
-    /// <summary>Makes the kernel drop every packet for the open connections, as if their machine had lost power.</summary>
+    /// <summary>
+    /// Makes the kernel drop every packet for the open connections, as if their machine had lost power.
+    /// </summary>
     public unsafe void Vanish()
     {
-        const int SocketLevel = 1, AttachFilter = 26;
+        const int SocketLevel = 1,
+            AttachFilter = 26;
 
         // A packet filter with the single instruction "return 0".
         long dropAll = 0x06;
@@ -123,8 +131,14 @@ internal sealed class HostileClient : IDisposable
         {
             return refused.StatusCode?.ToString() ?? "disconnected";
         }
-        catch (Exception failure) when (failure is IOException or SocketException or AuthenticationException or OperationCanceledException
-            or InvalidOperationException)
+        catch (Exception failure)
+            when (failure
+                    is IOException
+                        or SocketException
+                        or AuthenticationException
+                        or OperationCanceledException
+                        or InvalidOperationException
+            )
         {
             return "disconnected";
         }

@@ -3,8 +3,10 @@ using System.Net;
 
 namespace RaftStore.Integration.Hostile;
 
-/// <summary>All attacks at once, for <c>HOSTILE_SECONDS</c> (1800). <c>SEED</c> chooses their nodes and lengths, and <c>ATTACKS</c> selects some by name. The
-/// test judges only what clients and the kernel see.</summary>
+/// <summary>
+/// All attacks at once, for <c>HOSTILE_SECONDS</c> (1800). <c>SEED</c> chooses their nodes and lengths, and
+/// <c>ATTACKS</c> selects some by name. The test judges only what clients and the kernel see.
+/// </summary>
 public sealed class HostileTests(ITestOutputHelper output)
 {
     [Fact]
@@ -16,9 +18,22 @@ public sealed class HostileTests(ITestOutputHelper output)
         await nodes.FillAsync(share: 0.9, new Random(seed));
         List<(HostileAccount Account, Func<HostileClient, Task> Run)> attacks = [];
         string[]? chosen = Environment.GetEnvironmentVariable("ATTACKS")?.Split(',');
-        foreach ((string name, Func<HostileClient, Task> run) in Attacks.All.Where(attack => chosen?.Contains(attack.Name) != false))
+        foreach (
+            (string name, Func<HostileClient, Task> run) in Attacks.All.Where(attack =>
+                chosen?.Contains(attack.Name) != false
+            )
+        )
         {
-            attacks.Add((new HostileAccount(name, await nodes.AddUserAsync(name, Attacks.Prefix), IPAddress.Parse($"127.0.0.{10 + attacks.Count}")), run));
+            attacks.Add(
+                (
+                    new HostileAccount(
+                        name,
+                        await nodes.AddUserAsync(name, Attacks.Prefix),
+                        IPAddress.Parse($"127.0.0.{10 + attacks.Count}")
+                    ),
+                    run
+                )
+            );
         }
 
         string token = await nodes.AddUserAsync(ModestClient.Name, ModestClient.Prefix);
@@ -29,28 +44,54 @@ public sealed class HostileTests(ITestOutputHelper output)
         using CancellationTokenSource over = new(time);
 
         Task<string> observed = ObserveAsync(nodes, modest, clock, over);
-        await Task.WhenAll([observed, modest.RunAsync(over.Token),
-            .. attacks.Select((attack, index) => AttackAsync(nodes, attack.Account, attack.Run, new Random(seed + index), over.Token))]);
+        await Task.WhenAll([
+            observed,
+            modest.RunAsync(over.Token),
+            .. attacks.Select(
+                (attack, index) => AttackAsync(nodes, attack.Account, attack.Run, new Random(seed + index), over.Token)
+            ),
+        ]);
 
-        string report = $"SEED={seed}. {await observed}\n{string.Join('\n', attacks.Select(attack => attack.Account))}\n"
+        string report =
+            $"SEED={seed}. {await observed}\n{string.Join('\n', attacks.Select(attack => attack.Account))}\n"
             + $"The modest client: {modest}\n{string.Join('\n', modest.Errors.Take(20))}";
         output.WriteLine(report);
-        Assert.True(nodes.Cluster.Nodes.All(node => node.IsRunning),
-            $"A node has ended. The kernel killed {nodes.Groups.Sum(group => group.Kills)}.\n{nodes.Cluster.Logs}");
+        Assert.True(
+            nodes.Cluster.Nodes.All(node => node.IsRunning),
+            $"A node has ended. The kernel killed {nodes.Groups.Sum(group => group.Kills)}.\n{nodes.Cluster.Logs}"
+        );
         await nodes.Cluster.AllReadyAsync();
         double elections = await TermAsync(nodes) - term;
-        Assert.True(elections == 0 && modest.Errors.IsEmpty, $"The term rose by {elections}. The modest client: {modest}\n{nodes.Cluster.Logs}");
-        Assert.All(attacks, attack => Assert.True(attack.Account.Outcomes.ContainsKey("ok"), $"This attack never got through: {attack.Account}"));
+        Assert.True(
+            elections == 0 && modest.Errors.IsEmpty,
+            $"The term rose by {elections}. The modest client: {modest}\n{nodes.Cluster.Logs}"
+        );
+        Assert.All(attacks, attack =>
+            Assert.True(attack.Account.Outcomes.ContainsKey("ok"), $"This attack never got through: {attack.Account}")
+        );
     }
 
-    private static async Task<double> TermAsync(ConfinedCluster nodes) => (await Task.WhenAll(nodes.Cluster.Nodes.Select(async node =>
-    {
-        using AccountClient client = new(node.ClientAddress, null);
-        return (await client.MetricsAsync())["raftstore_raft_term"];
-    }))).Max();
+    private static async Task<double> TermAsync(ConfinedCluster nodes) =>
+        (
+            await Task.WhenAll(
+                nodes.Cluster.Nodes.Select(async node =>
+                {
+                    using AccountClient client = new(node.ClientAddress, null);
+                    return (await client.MetricsAsync())["raftstore_raft_term"];
+                })
+            )
+        ).Max();
 
-    /// <summary>Attacks one node after another. Most rounds outlast the 20 s after which a node drops a stalled client.</summary>
-    private static async Task AttackAsync(ConfinedCluster nodes, HostileAccount account, Func<HostileClient, Task> run, Random random, CancellationToken over)
+    /// <summary>
+    /// Attacks one node after another. Most rounds outlast the 20 s after which a node drops a stalled client.
+    /// </summary>
+    private static async Task AttackAsync(
+        ConfinedCluster nodes,
+        HostileAccount account,
+        Func<HostileClient, Task> run,
+        Random random,
+        CancellationToken over
+    )
     {
         while (!over.IsCancellationRequested)
         {
@@ -58,12 +99,22 @@ public sealed class HostileTests(ITestOutputHelper output)
             round.CancelAfter(TimeSpan.FromSeconds(random.Next(10, 60)));
             using HostileClient client = new(nodes, random.Next(ConfinedCluster.Size), account, round.Token);
             await run(client);
-            await new TaskCompletionSource().Task.WaitAsync(round.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await new TaskCompletionSource()
+                .Task.WaitAsync(round.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    /// <summary>Shows the progress, and ends the run if a node ends. The test's own longest pause tells a stalled machine from a stalled node.</summary>
-    private async Task<string> ObserveAsync(ConfinedCluster nodes, ModestClient modest, Stopwatch clock, CancellationTokenSource over)
+    /// <summary>
+    /// Shows the progress, and ends the run if a node ends. The test's own longest pause tells a stalled machine from a
+    /// stalled node.
+    /// </summary>
+    private async Task<string> ObserveAsync(
+        ConfinedCluster nodes,
+        ModestClient modest,
+        Stopwatch clock,
+        CancellationTokenSource over
+    )
     {
         long[] peaks = new long[ConfinedCluster.Size];
         (TimeSpan longestPause, TimeSpan nextReport) = (TimeSpan.Zero, TimeSpan.Zero);
@@ -83,7 +134,8 @@ public sealed class HostileTests(ITestOutputHelper output)
         await over.CancelAsync();
         return State();
 
-        string State() => $"{clock.Elapsed.TotalSeconds:F0} s. The nodes peaked at {string.Join(", ", peaks)} MiB. "
+        string State() =>
+            $"{clock.Elapsed.TotalSeconds:F0} s. The nodes peaked at {string.Join(", ", peaks)} MiB. "
             + $"This test paused for up to {longestPause.TotalMilliseconds:F0} ms.";
     }
 }

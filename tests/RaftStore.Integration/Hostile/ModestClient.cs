@@ -7,7 +7,10 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Integration.Hostile;
 
-/// <summary>A well-behaved account. It holds a lock, and writes, reads and watches a key on every node. It never retries, and notes every error.</summary>
+/// <summary>
+/// A well-behaved account. It holds a lock, and writes, reads and watches a key on every node. It never retries, and
+/// notes every error.
+/// </summary>
 internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwatch clock)
 {
     public const string Name = "modest";
@@ -31,13 +34,21 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
         (_fencingToken, _lease) = (held.GetProperty("token").GetInt64(), held.GetProperty("lease").GetString());
     }
 
-    public Task RunAsync(CancellationToken over) => Task.WhenAll([
-        RenewAsync(over), LogInAsync(over), .. Enumerable.Range(0, ConfinedCluster.Size).Select(node => UseAsync(node, over))]);
+    public Task RunAsync(CancellationToken over) =>
+        Task.WhenAll([
+            RenewAsync(over),
+            LogInAsync(over),
+            .. Enumerable.Range(0, ConfinedCluster.Size).Select(node => UseAsync(node, over)),
+        ]);
 
     public override string ToString()
     {
         (TimeSpan Time, string What)[] sorted = [.. _latencies.Append((TimeSpan.Zero, "none")).Order()];
-        IEnumerable<string> slowest = sorted.Skip(1).Reverse().DistinctBy(step => step.What).Select(step => $"{step.What} {step.Time.TotalMilliseconds:F0} ms");
+        IEnumerable<string> slowest = sorted
+            .Skip(1)
+            .Reverse()
+            .DistinctBy(step => step.What)
+            .Select(step => $"{step.What} {step.Time.TotalMilliseconds:F0} ms");
         return $"{sorted.Length - 1} steps, {Errors.Count} errors, median {sorted[sorted.Length / 2].Time.TotalMilliseconds:F0} ms, "
             + $"slowest: {string.Join(", ", slowest)}";
     }
@@ -56,7 +67,15 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
             if (await StepAsync(node, "a fenced put", PutAsync))
             {
                 await StepAsync(node, "a get", async () =>
-                    Assert.Equal(value, Text((await client.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes(key) })).Kvs![0].Value)));
+                    Assert.Equal(
+                        value,
+                        Text(
+                            (await client.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes(key) }))
+                                .Kvs![0]
+                                .Value
+                        )
+                    )
+                );
                 isWatching = isWatching && await StepAsync(node, "the watch", SeeAsync);
             }
 
@@ -65,13 +84,20 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
             async Task PutAsync()
             {
                 using StringContent body = new(value);
-                (await client.SendAsync(HttpMethod.Put, $"/v1/kv/{key}", body, ("RaftStore-Fence", $"{Lock}={_fencingToken}"))).Dispose();
+                (
+                    await client.SendAsync(
+                        HttpMethod.Put,
+                        $"/v1/kv/{key}",
+                        body,
+                        ("RaftStore-Fence", $"{Lock}={_fencingToken}")
+                    )
+                ).Dispose();
             }
 
             // A put that failed may have been applied, so its event may come first.
             async Task SeeAsync()
             {
-                for (WatchResponse? next = null; next?.Events?.Any(change => Text(change.Kv!.Value) == value) != true;)
+                for (WatchResponse? next = null; next?.Events?.Any(change => Text(change.Kv!.Value) == value) != true; )
                 {
                     next = await watch.NextAsync();
                     Assert.False(next.Canceled, $"It was cancelled: {next}");
@@ -82,16 +108,30 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
 
     private async Task RenewAsync(CancellationToken over)
     {
-        AccountClient[] clients = [.. Enumerable.Range(0, ConfinedCluster.Size).Select(node => cluster.Connect(node, token, cancel: CancellationToken.None))];
-        await InTurnsAsync("a renewal", node => clients[node].JsonAsync(HttpMethod.Post, $"/v1/leases/{_lease}/keepalive"), over);
+        AccountClient[] clients =
+        [
+            .. Enumerable
+                .Range(0, ConfinedCluster.Size)
+                .Select(node => cluster.Connect(node, token, cancel: CancellationToken.None)),
+        ];
+        await InTurnsAsync(
+            "a renewal",
+            node => clients[node].JsonAsync(HttpMethod.Post, $"/v1/leases/{_lease}/keepalive"),
+            over
+        );
         Array.ForEach(clients, client => client.Dispose());
     }
 
-    private Task LogInAsync(CancellationToken over) => InTurnsAsync("a login on a new connection", async node =>
-    {
-        using AccountClient client = cluster.Connect(node, null, cancel: CancellationToken.None);
-        await client.LoginAsync(Name);
-    }, over);
+    private Task LogInAsync(CancellationToken over) =>
+        InTurnsAsync(
+            "a login on a new connection",
+            async node =>
+            {
+                using AccountClient client = cluster.Connect(node, null, cancel: CancellationToken.None);
+                await client.LoginAsync(Name);
+            },
+            over
+        );
 
     /// <summary>Runs a step three times within the lock's TTL, each time on the next node.</summary>
     private async Task InTurnsAsync(string what, Func<int, Task> step, CancellationToken over)
@@ -111,8 +151,10 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
         _latencies.Enqueue((clock.Elapsed - start, what));
         if (failure is not null)
         {
-            Errors.Enqueue($"{start.TotalSeconds:F0} s: {what} on {cluster.Cluster.Nodes[node].Name} failed after {(clock.Elapsed - start).TotalSeconds:F1} s: "
-                + failure.Message);
+            Errors.Enqueue(
+                $"{start.TotalSeconds:F0} s: {what} on {cluster.Cluster.Nodes[node].Name} failed after {(clock.Elapsed - start).TotalSeconds:F1} s: "
+                    + failure.Message
+            );
         }
 
         return failure is null;

@@ -4,7 +4,10 @@ using RaftStore.Integration.Pods;
 
 namespace RaftStore.Integration.Install;
 
-/// <summary>Follows <c>docs/install.md</c> with the package in <c>dist</c>, on three Debian systems that have systemd and no .NET.</summary>
+/// <summary>
+/// Follows <c>docs/install.md</c> with the package in <c>dist</c>, on three Debian systems that have systemd and no
+/// .NET.
+/// </summary>
 public sealed class InstallTests
 {
     private const string MainProcess = "systemctl show --value --property MainPID raftstore";
@@ -18,10 +21,15 @@ public sealed class InstallTests
     {
         Requires.NetworkNamespaces();
         Requires.Programs("nsenter", "systemd-nspawn");
-        Assert.SkipUnless(Directory.Exists(Image) && Directory.Exists(Dist), "Run scripts/package.sh, then scripts/integration.sh Install.");
+        Assert.SkipUnless(
+            Directory.Exists(Image) && Directory.Exists(Dist),
+            "Run scripts/package.sh, then scripts/integration.sh Install."
+        );
         using PodNetwork network = new(Families.IPv4);
         await network.CreateAsync();
-        await using Machine n1 = new(network, 1, Image), n2 = new(network, 2, Image), n3 = new(network, 3, Image);
+        await using Machine n1 = new(network, 1, Image),
+            n2 = new(network, 2, Image),
+            n3 = new(network, 3, Image);
         Machine[] machines = [n1, n2, n3];
         await Task.WhenAll(machines.Select(PrepareAsync));
 
@@ -34,29 +42,41 @@ public sealed class InstallTests
         await Task.WhenAll(machines.Select(machine => machine.BootAsync()));
         await n1.SucceedsAsync("[ $(kvctl get app/greeting) = hello ]");
         await AssertRestoredAsync(n1, [n2, n3]);
-        await n3.RunAsync("systemctl start --no-block raftstore; apt-get purge -y raftstore; [ -s /var/lib/raftstore/identity.json ]");
+        await n3.RunAsync(
+            "systemctl start --no-block raftstore; apt-get purge -y raftstore; [ -s /var/lib/raftstore/identity.json ]"
+        );
         Assert.Equal("0", await n3.RunAsync(MainProcess));
     }
 
     private static async Task PrepareAsync(Machine machine)
     {
         await machine.BootAsync();
-        machine.Upload(Directory.GetFiles(Dist, RuntimeInformation.OSArchitecture == Architecture.Arm64 ? "*_arm64.deb" : "*_amd64.deb").Single());
+        machine.Upload(
+            Directory
+                .GetFiles(Dist, RuntimeInformation.OSArchitecture == Architecture.Arm64 ? "*_arm64.deb" : "*_amd64.deb")
+                .Single()
+        );
         machine.Upload(Path.Combine(Dist, "SHA256SUMS"));
 
         // The machines share the image's host key, so root can log in with it.
-        await machine.RunAsync("""
+        await machine.RunAsync(
+            """
             mkdir -p .ssh
             cp /etc/ssh/ssh_host_ed25519_key .ssh/id_ed25519
             cp /etc/ssh/ssh_host_ed25519_key.pub .ssh/authorized_keys
             echo "* $(cat .ssh/authorized_keys)" >.ssh/known_hosts
-            """);
+            """
+        );
     }
 
     private static async Task FollowPageAsync(Machine[] machines)
     {
         string page = Repository.Read("docs/install.md");
-        MatchCollection steps = Regex.Matches(page, "\nOn (?<where>n1|every machine):\n\n```bash\n(?<script>.*?)```", RegexOptions.Singleline);
+        MatchCollection steps = Regex.Matches(
+            page,
+            "\nOn (?<where>n1|every machine):\n\n```bash\n(?<script>.*?)```",
+            RegexOptions.Singleline
+        );
         Assert.Equal(Regex.Count(page, "```bash"), steps.Count);
         string printed = "";
         foreach (Match step in steps)
@@ -75,12 +95,20 @@ public sealed class InstallTests
         Assert.Contains("KVCTL_CLUSTER_ID", await n1.RunAsync("zcat /usr/share/man/man1/kvctl.1.gz"));
         Assert.Contains("RAFTSTORE_PEER_TLS_CA", await n1.RunAsync("zcat /usr/share/man/man1/raftstore.1.gz"));
         Assert.DoesNotContain("*options*", await n1.RunAsync("zcat /usr/share/man/man1/{kvctl,raftstore}.1.gz"));
-        Assert.Contains("--peer-tls-ca", await n1.RunAsync(". /usr/share/bash-completion/completions/raftstore; complete -p"));
-        Assert.Equal("snapshot", await n1.RunAsync("""
-            . /usr/share/bash-completion/completions/kvctl
-            COMP_LINE='kvctl sna' COMP_POINT=9 COMP_WORDS=(kvctl sna) COMP_CWORD=1
-            _kvctl && echo "${COMPREPLY[@]}"
-            """));
+        Assert.Contains(
+            "--peer-tls-ca",
+            await n1.RunAsync(". /usr/share/bash-completion/completions/raftstore; complete -p")
+        );
+        Assert.Equal(
+            "snapshot",
+            await n1.RunAsync(
+                """
+                . /usr/share/bash-completion/completions/kvctl
+                COMP_LINE='kvctl sna' COMP_POINT=9 COMP_WORDS=(kvctl sna) COMP_CWORD=1
+                _kvctl && echo "${COMPREPLY[@]}"
+                """
+            )
+        );
     }
 
     private static async Task AssertSecuredAsync(Machine n1, Machine n3)
@@ -95,7 +123,9 @@ public sealed class InstallTests
         Assert.Equal("", await n1.RunAsync("systemd-analyze verify --man=no raftstore.service"));
         await n1.RunAsync("systemd-analyze security --offline=yes --threshold=15 raftstore.service");
         string status = await n1.RunAsync($"cat /proc/$({MainProcess})/status");
-        Assert.All([@"Uid:\s+[1-9]", @"CapBnd:\s+0{16}", @"NoNewPrivs:\s+1"], pattern => Assert.Matches(pattern, status));
+        Assert.All([@"Uid:\s+[1-9]", @"CapBnd:\s+0{16}", @"NoNewPrivs:\s+1"], pattern =>
+            Assert.Matches(pattern, status)
+        );
     }
 
     private static async Task AssertSupervisedAsync(Machine n1, Machine n2)
@@ -110,7 +140,9 @@ public sealed class InstallTests
         await n2.SucceedsAsync($"[ $({MainProcess}) != {process} ]; systemctl is-active raftstore");
 
         // A bad setting fails the unit for good, and the journal names the setting.
-        await n2.RunAsync("echo RAFTSTORE_NOSUCH=1 >>/etc/default/raftstore; systemctl restart raftstore || systemctl is-failed raftstore");
+        await n2.RunAsync(
+            "echo RAFTSTORE_NOSUCH=1 >>/etc/default/raftstore; systemctl restart raftstore || systemctl is-failed raftstore"
+        );
         await n2.SucceedsAsync("journalctl -u raftstore | grep RAFTSTORE_NOSUCH");
         await n2.RunAsync("sed -i /NOSUCH/d /etc/default/raftstore; systemctl restart raftstore");
         await n1.RunAsync("systemctl restart raftstore; kvctl put app/restarted yes");
@@ -118,19 +150,27 @@ public sealed class InstallTests
 
     private static async Task AssertRestoredAsync(Machine n1, Machine[] others)
     {
-        await n1.RunAsync("""
+        await n1.RunAsync(
+            """
             kvctl snapshot save /tmp/backup.snap
             chown raftstore /tmp/backup.snap
             systemctl stop raftstore
             find /var/lib/raftstore -mindepth 1 -delete
             runuser -u raftstore -- kvctl snapshot restore /tmp/backup.snap --data /var/lib/raftstore --name n1 --peer n1.store.test:7500
             systemctl start --no-block raftstore
-            """);
+            """
+        );
 
-        // The restored node is a new cluster. It does not count as started while the old one runs at the addresses of its peers.
+        // The restored node is a new cluster. It does not count as started while the old one runs at the addresses of
+        // its peers.
         await n1.SucceedsAsync("systemctl show --property StatusText raftstore | grep cluster_id");
         await Task.WhenAll(others.Select(machine => machine.RunAsync("systemctl stop raftstore")));
         await n1.SucceedsAsync("systemctl is-active raftstore");
-        Assert.Equal("hello", await n1.RunAsync("kvctl --endpoints https://localhost:7400 --cacert /etc/raftstore/ca.crt --user ada get app/greeting"));
+        Assert.Equal(
+            "hello",
+            await n1.RunAsync(
+                "kvctl --endpoints https://localhost:7400 --cacert /etc/raftstore/ca.crt --user ada get app/greeting"
+            )
+        );
     }
 }

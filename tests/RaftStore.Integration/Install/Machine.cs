@@ -2,7 +2,10 @@ using RaftStore.Integration.Pods;
 
 namespace RaftStore.Integration.Install;
 
-/// <summary>A Debian system that systemd-nspawn boots in a pod's network namespace. Its changes to the image go to a directory of the network.</summary>
+/// <summary>
+/// A Debian system that systemd-nspawn boots in a pod's network namespace. Its changes to the image go to a directory
+/// of the network.
+/// </summary>
 internal sealed class Machine(PodNetwork network, int pod, string image) : IAsyncDisposable
 {
     // Each systemd needs its own cgroup v2 subtree, also if the host has no systemd or uses cgroup v1.
@@ -22,30 +25,50 @@ internal sealed class Machine(PodNetwork network, int pod, string image) : IAsyn
 
     private ServerProcess? _boot;
 
-    /// <summary>The id of the machine's systemd, which is the child of systemd-nspawn; null if it is not running.</summary>
+    /// <summary>
+    /// The id of the machine's systemd, which is the child of systemd-nspawn; null if it is not running.
+    /// </summary>
     private int? Init => ChildOf(ChildOf(_boot?.Id));
 
     public async Task BootAsync()
     {
-        _boot = network.Start(pod, "sh", "-ec", Boot, "boot", image, $"{network.Directory}/machine{pod}", $"n{pod}.store.test");
+        _boot = network.Start(
+            pod,
+            "sh",
+            "-ec",
+            Boot,
+            "boot",
+            image,
+            $"{network.Directory}/machine{pod}",
+            $"n{pod}.store.test"
+        );
         await Eventually.HoldsAsync(
             $"n{pod} has booted",
-            async () => Init is not null && (await Programs.TryRunAsync(Enter("[ -e /run/host ] && systemctl is-active ssh"))).Code == 0, () => _boot.Output);
+            async () =>
+                Init is not null
+                && (await Programs.TryRunAsync(Enter("[ -e /run/host ] && systemctl is-active ssh"))).Code == 0,
+            () => _boot.Output
+        );
     }
 
     /// <summary>Runs a script in root's home directory, and returns its output. Every command must succeed.</summary>
     public async Task<string> RunAsync(string script)
     {
         (int code, string output) = await Programs.TryRunAsync(Enter(script));
-        Assert.True(code == 0, $"n{pod} ran:\n{script}\n{output}\n{(await Programs.TryRunAsync(Enter("journalctl -u raftstore -n 30"))).Output}");
+        Assert.True(
+            code == 0,
+            $"n{pod} ran:\n{script}\n{output}\n{(await Programs.TryRunAsync(Enter("journalctl -u raftstore -n 30"))).Output}"
+        );
         return output;
     }
 
     /// <summary>Runs a script until it succeeds.</summary>
-    public Task SucceedsAsync(string script) => Eventually.HoldsAsync(script, async () => (await Programs.TryRunAsync(Enter(script))).Code == 0);
+    public Task SucceedsAsync(string script) =>
+        Eventually.HoldsAsync(script, async () => (await Programs.TryRunAsync(Enter(script))).Code == 0);
 
     /// <summary>Copies a file into root's home directory.</summary>
-    public void Upload(string path) => File.Copy(path, Path.Combine($"/proc/{Init}/root", "root", Path.GetFileName(path)));
+    public void Upload(string path) =>
+        File.Copy(path, Path.Combine($"/proc/{Init}/root", "root", Path.GetFileName(path)));
 
     /// <summary>Kills all processes of the machine at once.</summary>
     public async Task PowerOffAsync()
@@ -63,7 +86,9 @@ internal sealed class Machine(PodNetwork network, int pod, string image) : IAsyn
     {
         try
         {
-            return int.TryParse(File.ReadAllText($"/proc/{process}/task/{process}/children"), out int child) ? child : null;
+            return int.TryParse(File.ReadAllText($"/proc/{process}/task/{process}/children"), out int child)
+                ? child
+                : null;
         }
         catch (IOException)
         {
@@ -73,8 +98,18 @@ internal sealed class Machine(PodNetwork network, int pod, string image) : IAsyn
 
     /// <summary>The variables respond to kvctl's password prompts.</summary>
     private string[] Enter(string script) =>
-    [
-        "nsenter", "--all", $"--target={Init}", "env", "-i", "HOME=/root", "PATH=/usr/sbin:/usr/bin", "KVCTL_NEW_PASSWORD=long and secret",
-        "KVCTL_PASSWORD=long and secret", "bash", "-ec", $"exec </dev/null; cd\n{script}",
-    ];
+        [
+            "nsenter",
+            "--all",
+            $"--target={Init}",
+            "env",
+            "-i",
+            "HOME=/root",
+            "PATH=/usr/sbin:/usr/bin",
+            "KVCTL_NEW_PASSWORD=long and secret",
+            "KVCTL_PASSWORD=long and secret",
+            "bash",
+            "-ec",
+            $"exec </dev/null; cd\n{script}",
+        ];
 }

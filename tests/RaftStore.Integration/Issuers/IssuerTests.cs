@@ -30,7 +30,12 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         using Store store = new(plane.Pki, isEtcd: false);
         string ownToken = _directory.PathOf("own-token");
         store.Cluster.ExtraArguments =
-            ["--issuer-token-file", $"{plane.Url}={ownToken}", "--data-key-file", Write("data.key", RandomNumberGenerator.GetHexString(64))];
+        [
+            "--issuer-token-file",
+            $"{plane.Url}={ownToken}",
+            "--data-key-file",
+            Write("data.key", RandomNumberGenerator.GetHexString(64)),
+        ];
         await store.StartAsync();
         await KvctlAsync("auth", "apply", Write("access.json", Access));
         await KvctlAsync("user", "add", "kube-apiserver-etcd-client", "--role", "root", "--no-password");
@@ -39,14 +44,40 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         await plane.CreateAsync("/api/v1/namespaces", new { metadata = new { name = "shop" } });
         await plane.CreateAsync("/api/v1/namespaces/shop/serviceaccounts", new { metadata = new { name = "web" } });
         await File.WriteAllTextAsync(ownToken, await plane.IssueTokenAsync("shop", "web", audience: null));
-        await KvctlAsync("issuer", "add", "k8s", "--issuer", "https://kubernetes", "--audience", "raftstore", "--jwks-url", $"{plane.Url}/openid/v1/jwks",
-            "--ca", $"{plane.Pki}/ca.crt");
-        await KvctlAsync("issuer", "map", "k8s", "--claim", "/kubernetes.io/namespace=shop", "/kubernetes.io/serviceaccount/name=web", "--user", "web");
+        await KvctlAsync(
+            "issuer",
+            "add",
+            "k8s",
+            "--issuer",
+            "https://kubernetes",
+            "--audience",
+            "raftstore",
+            "--jwks-url",
+            $"{plane.Url}/openid/v1/jwks",
+            "--ca",
+            $"{plane.Pki}/ca.crt"
+        );
+        await KvctlAsync(
+            "issuer",
+            "map",
+            "k8s",
+            "--claim",
+            "/kubernetes.io/namespace=shop",
+            "/kubernetes.io/serviceaccount/name=web",
+            "--user",
+            "web"
+        );
 
         // These nodes require a certificate. This one belongs to no user.
         SslClientAuthenticationOptions tls = new()
         {
-            ClientCertificates = [X509Certificate2.CreateFromPemFile($"{plane.Pki}/etcd/healthcheck-client.crt", $"{plane.Pki}/etcd/healthcheck-client.key")],
+            ClientCertificates =
+            [
+                X509Certificate2.CreateFromPemFile(
+                    $"{plane.Pki}/etcd/healthcheck-client.crt",
+                    $"{plane.Pki}/etcd/healthcheck-client.key"
+                ),
+            ],
             CertificateChainPolicy = new X509ChainPolicy
             {
                 TrustMode = X509ChainTrustMode.CustomRootTrust,
@@ -54,19 +85,32 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
                 CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile($"{plane.Pki}/etcd/ca.crt") },
             },
         };
-        string token = await RotateAndStopAsync(store.Endpoints.Split(','), tls, () => plane.IssueTokenAsync("shop", "web", "raftstore"), async () =>
-        {
-            using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-            string path = Write("next.key", key.ExportECPrivateKeyPem());
-            plane.KillApiServer();
-            await plane.StartApiServerAsync(store, $"--service-account-key-file={path}", $"--service-account-signing-key-file={path}");
-        }, plane.KillApiServer);
+        string token = await RotateAndStopAsync(
+            store.Endpoints.Split(','),
+            tls,
+            () => plane.IssueTokenAsync("shop", "web", "raftstore"),
+            async () =>
+            {
+                using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+                string path = Write("next.key", key.ExportECPrivateKeyPem());
+                plane.KillApiServer();
+                await plane.StartApiServerAsync(
+                    store,
+                    $"--service-account-key-file={path}",
+                    $"--service-account-signing-key-file={path}"
+                );
+            },
+            plane.KillApiServer
+        );
 
         // The keys are on the nodes' disks, so the order in which everything returns does not matter.
         store.Kill();
         await store.StartAsync();
         Assert.Equal((0, "OK"), await store.EtcdctlAsync("--user=web", $"--password={token}", "put", "shop/k", "v"));
-        Assert.Contains("permission denied", (await store.EtcdctlAsync("--user=web", $"--password={token}", "get", "/registry/")).Output);
+        Assert.Contains(
+            "permission denied",
+            (await store.EtcdctlAsync("--user=web", $"--password={token}", "get", "/registry/")).Output
+        );
 
         Task KvctlAsync(params string[] arguments) => Programs.RunAsync(store.KvctlCommand(arguments));
     }
@@ -76,31 +120,52 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
     {
         Requires.Programs("vault");
         string host = $"127.0.0.1:{Ports.Next()}";
-        using ServerProcess vault = ServerProcess.StartProgram(
-            ["vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", $"-dev-listen-address={host}"]);
+        using ServerProcess vault = ServerProcess.StartProgram([
+            "vault",
+            "server",
+            "-dev",
+            "-dev-no-store-token",
+            "-dev-root-token-id=root",
+            $"-dev-listen-address={host}",
+        ]);
         using HttpClient http = new() { BaseAddress = new Uri($"http://{host}/v1/") };
         await vault.PrintsAsync("Root Token");
         await PostAsync("sys/auth/userpass", new { type = "userpass" });
-        await PostAsync("sys/policy/token", new { policy = """path "identity/oidc/token/*" { capabilities = ["read"] }""" });
+        await PostAsync(
+            "sys/policy/token",
+            new { policy = """path "identity/oidc/token/*" { capabilities = ["read"] }""" }
+        );
         await PostAsync("auth/userpass/users/web", new { password = "test", policies = "token" });
         await PostAsync("identity/oidc/key/raftstore", new { allowed_client_ids = "raftstore" });
         await PostAsync("identity/oidc/role/raftstore", new { key = "raftstore", client_id = "raftstore" });
-        JsonNode login = (await http.PostAsJsonAsync("auth/userpass/login/web", new { password = "test" }).JsonAsync())["auth"]!;
+        JsonNode login = (await http.PostAsJsonAsync("auth/userpass/login/web", new { password = "test" }).JsonAsync())[
+            "auth"
+        ]!;
         http.DefaultRequestHeaders.Add("X-Vault-Token", (string)login["client_token"]!);
         using TestCluster cluster = await StartAsync($"http://{host}/v1/identity/oidc", $"/sub={login["entity_id"]}");
 
-        await RotateAndStopAsync(cluster, IssueAsync, async () =>
-        {
-            // Vault publishes its next key in advance, so only a second rotation brings an unknown one.
-            await PostAsync("identity/oidc/key/raftstore/rotate", new { });
-            await PostAsync("identity/oidc/key/raftstore/rotate", new { });
-        }, vault.Kill);
+        await RotateAndStopAsync(
+            cluster,
+            IssueAsync,
+            async () =>
+            {
+                // Vault publishes its next key in advance, so only a second rotation brings an unknown one.
+                await PostAsync("identity/oidc/key/raftstore/rotate", new { });
+                await PostAsync("identity/oidc/key/raftstore/rotate", new { });
+            },
+            vault.Kill
+        );
 
-        async Task<string> IssueAsync() => (string)(await http.GetAsync("identity/oidc/token/raftstore").JsonAsync())["data"]!["token"]!;
+        async Task<string> IssueAsync() =>
+            (string)(await http.GetAsync("identity/oidc/token/raftstore").JsonAsync())["data"]!["token"]!;
 
         async Task PostAsync(string path, object body)
         {
-            using HttpRequestMessage request = new(HttpMethod.Post, path) { Content = JsonContent.Create(body), Headers = { { "X-Vault-Token", "root" } } };
+            using HttpRequestMessage request = new(HttpMethod.Post, path)
+            {
+                Content = JsonContent.Create(body),
+                Headers = { { "X-Vault-Token", "root" } },
+            };
             using HttpResponseMessage response = await http.SendAsync(request);
             await response.AssertSuccessAsync();
         }
@@ -124,8 +189,30 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         using OidcProvider provider = new($"{node.ClientAddress}/ui/");
         await provider.StartWithNewKeyAsync();
         await KvctlAsync(cluster, "auth", "apply", Write("access.json", Access));
-        await KvctlAsync(cluster, "issuer", "add", "company", "--issuer", provider.Url, "--client-id", "dashboard", "--scope", "groups");
-        await KvctlAsync(cluster, "issuer", "map", "company", "--claim", "/groups=shop", "--role", "shop", "--role", "root");
+        await KvctlAsync(
+            cluster,
+            "issuer",
+            "add",
+            "company",
+            "--issuer",
+            provider.Url,
+            "--client-id",
+            "dashboard",
+            "--scope",
+            "groups"
+        );
+        await KvctlAsync(
+            cluster,
+            "issuer",
+            "map",
+            "company",
+            "--claim",
+            "/groups=shop",
+            "--role",
+            "shop",
+            "--role",
+            "root"
+        );
         await cluster.PutAsync(node, "shop/color", "red");
         await using Browser browser = await Browser.OpenAsync(node, issuer: provider.Url);
 
@@ -153,13 +240,22 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private static Task<string> KvctlAsync(TestCluster cluster, params string[] arguments) => Programs.RunAsync(
-    [
-        .. Programs.Kvctl, .. arguments, "--endpoints", cluster.Nodes[0].ClientAddress, "--cacert", cluster.Certificates!.CaFile,
-        "--cert", $"{cluster.RootFiles}.crt", "--key", $"{cluster.RootFiles}.key",
-    ]);
+    private static Task<string> KvctlAsync(TestCluster cluster, params string[] arguments) =>
+        Programs.RunAsync([
+            .. Programs.Kvctl,
+            .. arguments,
+            "--endpoints",
+            cluster.Nodes[0].ClientAddress,
+            "--cacert",
+            cluster.Certificates!.CaFile,
+            "--cert",
+            $"{cluster.RootFiles}.crt",
+            "--key",
+            $"{cluster.RootFiles}.key",
+        ]);
 
-    private static string? KeyIdOf(string token) => (string?)JsonNode.Parse(Base64Url.DecodeFromChars(token.Split('.')[0]))!["kid"];
+    private static string? KeyIdOf(string token) =>
+        (string?)JsonNode.Parse(Base64Url.DecodeFromChars(token.Split('.')[0]))!["kid"];
 
     private string Write(string name, string text)
     {
@@ -184,12 +280,31 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private Task<string> RotateAndStopAsync(TestCluster cluster, Func<Task<string>> issue, Func<Task> rotate, Action stop) =>
-        RotateAndStopAsync([.. cluster.Nodes.Select(node => node.ClientAddress)], cluster.Certificates!.ClientOptions("nobody"), issue, rotate, stop);
+    private Task<string> RotateAndStopAsync(
+        TestCluster cluster,
+        Func<Task<string>> issue,
+        Func<Task> rotate,
+        Action stop
+    ) =>
+        RotateAndStopAsync(
+            [.. cluster.Nodes.Select(node => node.ClientAddress)],
+            cluster.Certificates!.ClientOptions("nobody"),
+            issue,
+            rotate,
+            stop
+        );
 
-    /// <summary>Puts through all nodes without any retry, while the issuer changes its key and then stops. No put may fail.</summary>
+    /// <summary>
+    /// Puts through all nodes without any retry, while the issuer changes its key and then stops. No put may fail.
+    /// </summary>
     /// <returns>A token that was first used after the issuer had stopped.</returns>
-    private async Task<string> RotateAndStopAsync(string[] nodes, SslClientAuthenticationOptions tls, Func<Task<string>> issue, Func<Task> rotate, Action stop)
+    private async Task<string> RotateAndStopAsync(
+        string[] nodes,
+        SslClientAuthenticationOptions tls,
+        Func<Task<string>> issue,
+        Func<Task> rotate,
+        Action stop
+    )
     {
         using HttpClient http = new(new SocketsHttpHandler { SslOptions = tls });
         using CancellationTokenSource over = new();
@@ -224,7 +339,10 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         {
             while (!over.IsCancellationRequested)
             {
-                using HttpRequestMessage request = new(HttpMethod.Put, $"{node}/v1/kv/shop/k") { Content = new StringContent("v") };
+                using HttpRequestMessage request = new(HttpMethod.Put, $"{node}/v1/kv/shop/k")
+                {
+                    Content = new StringContent("v"),
+                };
                 request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
                 using HttpResponseMessage response = await http.SendAsync(request);
                 await response.AssertSuccessAsync();

@@ -16,7 +16,10 @@ internal sealed class OidcProvider(string redirectUri) : IDisposable
     /// <summary>Starts it, or restarts it, with one more key. It signs with that one.</summary>
     public async Task StartWithNewKeyAsync()
     {
-        Assert.SkipWhen(Environment.GetEnvironmentVariable("OIDC_PROVIDER") is null, "It needs oidc-provider, which scripts/integration.sh Issuers installs.");
+        Assert.SkipWhen(
+            Environment.GetEnvironmentVariable("OIDC_PROVIDER") is null,
+            "It needs oidc-provider, which scripts/integration.sh Issuers installs."
+        );
         using RSA key = RSA.Create(2048);
         _keyFiles.Insert(0, _directory.PathOf($"{_keyFiles.Count}.key"));
         await File.WriteAllTextAsync(_keyFiles[0], key.ExportPkcs8PrivateKeyPem());
@@ -30,13 +33,15 @@ internal sealed class OidcProvider(string redirectUri) : IDisposable
     public async Task<string> IssueTokenAsync()
     {
         using HttpClient http = new();
-        using FormUrlEncodedContent form = new(new Dictionary<string, string>
-        {
-            ["grant_type"] = "client_credentials",
-            ["client_id"] = "job",
-            ["client_secret"] = "test",
-            ["resource"] = "urn:raftstore",
-        });
+        using FormUrlEncodedContent form = new(
+            new Dictionary<string, string>
+            {
+                ["grant_type"] = "client_credentials",
+                ["client_id"] = "job",
+                ["client_secret"] = "test",
+                ["resource"] = "urn:raftstore",
+            }
+        );
         using HttpResponseMessage response = await http.PostAsync($"{Url}/token", form);
         await response.AssertSuccessAsync();
         return (string)(await response.JsonAsync())["access_token"]!;

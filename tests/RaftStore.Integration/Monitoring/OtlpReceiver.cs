@@ -35,7 +35,7 @@ internal sealed class OtlpReceiver : IDisposable
     {
         List<byte[]> values = [];
         using ProtoReader.State reader = ProtoReader.State.Create(message, model: null);
-        for (int field; (field = reader.ReadFieldHeader()) > 0;)
+        for (int field; (field = reader.ReadFieldHeader()) > 0; )
         {
             if (field == number)
             {
@@ -52,7 +52,8 @@ internal sealed class OtlpReceiver : IDisposable
 
     private static string Text(byte[] message, int number) => Encoding.UTF8.GetString(Field(message, number).Single());
 
-    private static string Hex(byte[] message, int number) => Convert.ToHexStringLower(Field(message, number).SingleOrDefault([]));
+    private static string Hex(byte[] message, int number) =>
+        Convert.ToHexStringLower(Field(message, number).SingleOrDefault([]));
 
     private async Task ReceiveAsync()
     {
@@ -64,7 +65,8 @@ internal sealed class OtlpReceiver : IDisposable
             Requests.Enqueue((context.Request.RawUrl, context.Request.Headers["Authorization"], body.ToArray()));
             foreach (byte[] resourceSpans in Field(body.ToArray(), 1))
             {
-                byte[] attribute = Field(Field(resourceSpans, 1).Single(), 1).Single(attribute => Text(attribute, 1) == "service.instance.id");
+                byte[] attribute = Field(Field(resourceSpans, 1).Single(), 1)
+                    .Single(attribute => Text(attribute, 1) == "service.instance.id");
                 string instance = Text(Field(attribute, 2).Single(), 1);
                 foreach (byte[] span in Field(resourceSpans, 2).SelectMany(scopeSpans => Field(scopeSpans, 2)))
                 {

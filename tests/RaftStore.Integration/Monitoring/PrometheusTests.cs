@@ -9,7 +9,10 @@ public sealed class PrometheusTests(ITestOutputHelper output)
 {
     private const string QuorumLost = """ALERTS{alertname="RaftStoreQuorumLost", alertstate="firing"}""";
 
-    /// <summary>The metrics and labels that the alerts in etcd's <c>contrib/mixin</c> read, with their values during the test's outage.</summary>
+    /// <summary>
+    /// The metrics and labels that the alerts in etcd's <c>contrib/mixin</c> read, with their values during the test's
+    /// outage.
+    /// </summary>
     private static readonly string[] EtcdQueries =
     [
         "etcd_server_has_leader == 0",
@@ -30,7 +33,9 @@ public sealed class PrometheusTests(ITestOutputHelper output)
     {
         Requires.Programs("promtool");
 
-        output.WriteLine(await Programs.RunAsync("promtool", "check", "rules", "--lint-fatal", Prometheus.PathOf("alerts.yml")));
+        output.WriteLine(
+            await Programs.RunAsync("promtool", "check", "rules", "--lint-fatal", Prometheus.PathOf("alerts.yml"))
+        );
         output.WriteLine(await Programs.RunAsync("promtool", "test", "rules", Prometheus.PathOf("alerts.test.yml")));
     }
 
@@ -39,21 +44,44 @@ public sealed class PrometheusTests(ITestOutputHelper output)
     {
         Requires.Programs("prometheus", "promtool");
         using TestCluster cluster = new(3, "--request-timeout", "1s");
-        await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", Path.Combine(cluster.Directory, "certs"), .. cluster.Nodes.Select(node => node.Name)]);
+        await Programs.RunAsync([
+            .. Programs.Kvctl,
+            "tls",
+            "init",
+            Path.Combine(cluster.Directory, "certs"),
+            .. cluster.Nodes.Select(node => node.Name),
+        ]);
         await StartAsync(cluster);
 
         // The metrics of prefix quotas exist only while there is one.
-        await Programs.RunAsync([.. Programs.Kvctl, "quota", "set", "team/", "1MiB", "--keys", "10", "--endpoints", cluster.Nodes[0].ClientAddress]);
+        await Programs.RunAsync([
+            .. Programs.Kvctl,
+            "quota",
+            "set",
+            "team/",
+            "1MiB",
+            "--keys",
+            "10",
+            "--endpoints",
+            cluster.Nodes[0].ClientAddress,
+        ]);
         using Prometheus prometheus = new(cluster);
         await prometheus.ReturnsDataAsync("count(raftstore_raft_has_leader == 1) == 3");
 
         // Some queries have data only while there is a leader, and others only after errors.
         TestNode survivor = await cluster.LeaderAsync();
         using EtcdCaller etcd = new(survivor.ClientUrl, lifetimeMinutes: 10);
-        List<string> queries = [.. DashboardQueries(), .. (await prometheus.RulesAsync()).SelectMany(SelectorsOf).Distinct(), .. EtcdQueries];
+        List<string> queries =
+        [
+            .. DashboardQueries(),
+            .. (await prometheus.RulesAsync()).SelectMany(SelectorsOf).Distinct(),
+            .. EtcdQueries,
+        ];
         int count = queries.Count;
         await prometheus.ReturnsDataAsync("raftstore_backup_last_success_timestamp_seconds > 0");
-        await cluster.HoldsAsync("Prometheus has seen requests", () => RequestAndQueryAsync("sum(rate(raftstore_grpc_requests_total{code=\"OK\"}[1m])) > 0"));
+        await cluster.HoldsAsync("Prometheus has seen requests", () =>
+            RequestAndQueryAsync("sum(rate(raftstore_grpc_requests_total{code=\"OK\"}[1m])) > 0")
+        );
         Assert.False(await prometheus.HasDataAsync("ALERTS{alertstate=\"firing\"}"));
 
         cluster.Nodes.Where(node => node != survivor).ToList().ForEach(node => node.Kill());
@@ -70,7 +98,13 @@ public sealed class PrometheusTests(ITestOutputHelper output)
         async Task<bool> RequestAndQueryAsync(string goal)
         {
             await survivor.Http.PutAsync("a", "1");
-            Assert.True(await Record.ExceptionAsync(() => etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = "a"u8.ToArray() })) is null or RpcException);
+            Assert.True(
+                await Record.ExceptionAsync(() =>
+                    etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = "a"u8.ToArray() })
+                )
+                    is null
+                        or RpcException
+            );
             bool isReached = await prometheus.HasDataAsync(goal);
             foreach (string query in queries.ToArray())
             {
@@ -88,9 +122,13 @@ public sealed class PrometheusTests(ITestOutputHelper output)
         {
             string certificates = Path.Combine(cluster.Directory, "certs");
             node.Start([
-                "env", $"RAFTSTORE_PEER_TLS_CA={certificates}/ca.crt", $"RAFTSTORE_PEER_TLS_CERT={certificates}/{node.Name}-peer.crt",
-                $"RAFTSTORE_PEER_TLS_KEY={certificates}/{node.Name}-peer.key", $"RAFTSTORE_AUDIT_LOG={node.DataPath}.audit",
-                $"RAFTSTORE_BACKUP_TO={cluster.Directory}/backups"]);
+                "env",
+                $"RAFTSTORE_PEER_TLS_CA={certificates}/ca.crt",
+                $"RAFTSTORE_PEER_TLS_CERT={certificates}/{node.Name}-peer.crt",
+                $"RAFTSTORE_PEER_TLS_KEY={certificates}/{node.Name}-peer.key",
+                $"RAFTSTORE_AUDIT_LOG={node.DataPath}.audit",
+                $"RAFTSTORE_BACKUP_TO={cluster.Directory}/backups",
+            ]);
         }
 
         return cluster.AllReadyAsync();
@@ -105,13 +143,20 @@ public sealed class PrometheusTests(ITestOutputHelper output)
     }
 
     /// <summary>The queries of all panels, with the variables that Grafana would fill in.</summary>
-    private static IEnumerable<string> DashboardQueries() => JsonElement.Parse(Repository.Read("deploy/monitoring/grafana-dashboard.json"))
-        .Items("panels").Where(panel => panel.Text("type") != "row")
-        .SelectMany(panel => panel.Items("targets"))
-        .Select(target => target.Text("expr")!)
-        .Select(query => query.Replace("$namespace", ".*").Replace("$job", Prometheus.Job).Replace("$__rate_interval", "1m"));
+    private static IEnumerable<string> DashboardQueries() =>
+        JsonElement
+            .Parse(Repository.Read("deploy/monitoring/grafana-dashboard.json"))
+            .Items("panels")
+            .Where(panel => panel.Text("type") != "row")
+            .SelectMany(panel => panel.Items("targets"))
+            .Select(target => target.Text("expr")!)
+            .Select(query =>
+                query.Replace("$namespace", ".*").Replace("$job", Prometheus.Job).Replace("$__rate_interval", "1m")
+            );
 
-    /// <summary>A whole rule returns data only during its fault, which promtool tests. Its selectors must match real series.</summary>
+    /// <summary>
+    /// A whole rule returns data only during its fault, which promtool tests. Its selectors must match real series.
+    /// </summary>
     private static IEnumerable<string> SelectorsOf(JsonElement rule) =>
         Regex.Matches(rule.Text("query")!, @"raftstore_\w+(\{[^}]*\})?").Select(match => match.Value);
 }

@@ -11,20 +11,29 @@ public sealed class PackageTests
 {
     /// <summary>The packages for applications. They also run on .NET 8.</summary>
     private static readonly string[] Libraries =
-        ["RaftStore.Client", "RaftStore.Configuration", "RaftStore.DataProtection", "RaftStore.DistributedLock", "RaftStore.Orleans"];
+    [
+        "RaftStore.Client",
+        "RaftStore.Configuration",
+        "RaftStore.DataProtection",
+        "RaftStore.DistributedLock",
+        "RaftStore.Orleans",
+    ];
 
     public static TheoryData<string> Shipped =>
-    [
-        .. Repository.Files(".csproj").Where(path => Repository.Read(path).Contains("<ShipAsPackage>"))
-            .Select(path => Path.GetFileNameWithoutExtension(path)),
-    ];
+        [
+            .. Repository
+                .Files(".csproj")
+                .Where(path => Repository.Read(path).Contains("<ShipAsPackage>"))
+                .Select(path => Path.GetFileNameWithoutExtension(path)),
+        ];
 
     [Theory]
     [MemberData(nameof(Shipped))]
     public void Package_Contents_AreComplete(string id)
     {
         string path = Path.Combine(Workspace.Feed, $"{id}.{Workspace.Version}");
-        using ZipArchive package = ZipFile.OpenRead(path + ".nupkg"), symbols = ZipFile.OpenRead(path + ".snupkg");
+        using ZipArchive package = ZipFile.OpenRead(path + ".nupkg"),
+            symbols = ZipFile.OpenRead(path + ".snupkg");
         XElement[] metadata = [.. XDocument.Load(package.GetEntry(id + ".nuspec")!.Open()).Descendants()];
         IEnumerable<XElement> Named(string name) => metadata.Where(element => element.Name.LocalName == name);
 
@@ -41,12 +50,21 @@ public sealed class PackageTests
         }
 
         Assert.All(
-            Named("dependency").Select(element => (string)element.Attribute("id")!)
+            Named("dependency")
+                .Select(element => (string)element.Attribute("id")!)
                 .Where(name => name.StartsWith("raftstore", StringComparison.OrdinalIgnoreCase)),
-            name => Assert.True(File.Exists(Path.Combine(Workspace.Feed, $"{name}.{Workspace.Version}.nupkg")), $"{name} was not packed."));
-        Assert.All([path + ".nupkg", path + ".snupkg"], file => Assert.Contains(
-            $"{Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file)))}  nuget/{Path.GetFileName(file)}",
-            File.ReadLines(Path.Combine(Workspace.Feed, "..", "SHA256SUMS"))));
+            name =>
+                Assert.True(
+                    File.Exists(Path.Combine(Workspace.Feed, $"{name}.{Workspace.Version}.nupkg")),
+                    $"{name} was not packed."
+                )
+        );
+        Assert.All([path + ".nupkg", path + ".snupkg"], file =>
+            Assert.Contains(
+                $"{Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file)))}  nuget/{Path.GetFileName(file)}",
+                File.ReadLines(Path.Combine(Workspace.Feed, "..", "SHA256SUMS"))
+            )
+        );
     }
 
     /// <summary>The program brings its own runtime from NuGet, so .NET 8 need not be installed.</summary>
@@ -55,7 +73,15 @@ public sealed class PackageTests
     {
         using Workspace workspace = new();
         WriteConsumer(workspace, "net8.0", Libraries);
-        await workspace.DotnetAsync("build", "Consumer", "--use-current-runtime", "--self-contained", "--output", "out", "-warnaserror");
+        await workspace.DotnetAsync(
+            "build",
+            "Consumer",
+            "--use-current-runtime",
+            "--self-contained",
+            "--output",
+            "out",
+            "-warnaserror"
+        );
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync();
 
         string output = await Programs.RunAsync(workspace.PathOf("out/Consumer"), cluster.ConnectionString);
@@ -76,7 +102,14 @@ public sealed class PackageTests
 
     [Fact]
     public async Task Sample_InTheCheckout_PassesItsTest() =>
-        AssertPassed(await Programs.RunAsync(ServerProgram.DotnetPath, "test", Path.Combine(Repository.Root, "samples", "Sample.Tests"), "-nodeReuse:false"));
+        AssertPassed(
+            await Programs.RunAsync(
+                ServerProgram.DotnetPath,
+                "test",
+                Path.Combine(Repository.Root, "samples", "Sample.Tests"),
+                "-nodeReuse:false"
+            )
+        );
 
     [Fact]
     public async Task Sample_FromThePackages_PassesItsTestAndPublishesAParameter()
@@ -84,14 +117,30 @@ public sealed class PackageTests
         using Workspace workspace = new();
         foreach (string path in Repository.Files("").Where(path => path.StartsWith("samples/")))
         {
-            workspace.Write(path, Regex.Replace(
-                Repository.Read(path), """<ProjectReference Include="\.\./\.\./src/([\w.]+)/.*/>""", match => Workspace.Reference(match.Groups[1].Value)));
+            workspace.Write(
+                path,
+                Regex.Replace(
+                    Repository.Read(path),
+                    """<ProjectReference Include="\.\./\.\./src/([\w.]+)/.*/>""",
+                    match => Workspace.Reference(match.Groups[1].Value)
+                )
+            );
         }
 
         AssertPassed(await workspace.DotnetAsync("test", "samples/Sample.Tests"));
 
         string manifest = workspace.PathOf("manifest.json");
-        await workspace.DotnetAsync("run", "--no-build", "--project", "samples/Sample.AppHost", "--", "--publisher", "manifest", "--output-path", manifest);
+        await workspace.DotnetAsync(
+            "run",
+            "--no-build",
+            "--project",
+            "samples/Sample.AppHost",
+            "--",
+            "--publisher",
+            "manifest",
+            "--output-path",
+            manifest
+        );
         string published = await File.ReadAllTextAsync(manifest);
         Assert.Contains("{store-connection-string.value}", published);
         Assert.DoesNotContain("store-n1", published);
@@ -101,8 +150,13 @@ public sealed class PackageTests
 
     private static void WriteConsumer(Workspace workspace, string framework, string[] packages)
     {
-        workspace.Write("Consumer/Program.cs", Repository.Read("tests/RaftStore.Integration/Packages/Consumer/Program.cs"));
-        workspace.Write("Consumer/Consumer.csproj", $"""
+        workspace.Write(
+            "Consumer/Program.cs",
+            Repository.Read("tests/RaftStore.Integration/Packages/Consumer/Program.cs")
+        );
+        workspace.Write(
+            "Consumer/Consumer.csproj",
+            $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
                 <TargetFramework>{framework}</TargetFramework>
@@ -115,6 +169,7 @@ public sealed class PackageTests
               </PropertyGroup>
               <ItemGroup>{string.Concat(packages.Select(Workspace.Reference))}</ItemGroup>
             </Project>
-            """);
+            """
+        );
     }
 }

@@ -9,9 +9,13 @@ internal sealed class Workspace : IDisposable
     {
         string feed = Feed;
         _root = Directory.CreateTempSubdirectory("raftstore-packages-");
-        Write("nuget.config", $"""<configuration><packageSources><add key="raftstore" value="{feed}" /></packageSources></configuration>""");
+        Write(
+            "nuget.config",
+            $"""<configuration><packageSources><add key="raftstore" value="{feed}" /></packageSources></configuration>"""
+        );
 
-        // NuGet would prefer an earlier package with the same version from its cache. So the workspace has its own, which shares only other packages.
+        // NuGet would prefer an earlier package with the same version from its cache. So the workspace has its own,
+        // which shares only other packages.
         string shared = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
             ?? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
         _root.CreateSubdirectory(".cache");
@@ -37,9 +41,12 @@ internal sealed class Workspace : IDisposable
 
     /// <summary>The version of all packages.</summary>
     public static string Version =>
-        Path.GetFileNameWithoutExtension(Directory.GetFiles(Feed, "RaftStore.Client.*.nupkg").Single())["RaftStore.Client.".Length..];
+        Path.GetFileNameWithoutExtension(Directory.GetFiles(Feed, "RaftStore.Client.*.nupkg").Single())[
+            "RaftStore.Client.".Length..
+        ];
 
-    public static string Reference(string package) => $"""<PackageReference Include="{package}" Version="{Version}" />""";
+    public static string Reference(string package) =>
+        $"""<PackageReference Include="{package}" Version="{Version}" />""";
 
     public string PathOf(string path) => Path.Combine(_root.FullName, path);
 
@@ -50,8 +57,16 @@ internal sealed class Workspace : IDisposable
     }
 
     /// <summary>Runs a dotnet command that must succeed, and returns its output.</summary>
-    public Task<string> DotnetAsync(params string[] arguments) => Programs.RunAsync(
-        ["env", "-C", _root.FullName, $"NUGET_PACKAGES={PathOf(".cache")}", "MSBUILDDISABLENODEREUSE=1", ServerProgram.DotnetPath, .. arguments]);
+    public Task<string> DotnetAsync(params string[] arguments) =>
+        Programs.RunAsync([
+            "env",
+            "-C",
+            _root.FullName,
+            $"NUGET_PACKAGES={PathOf(".cache")}",
+            "MSBUILDDISABLENODEREUSE=1",
+            ServerProgram.DotnetPath,
+            .. arguments,
+        ]);
 
     public void Dispose() => _root.Delete(recursive: true);
 }

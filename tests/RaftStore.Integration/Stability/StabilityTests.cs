@@ -3,7 +3,10 @@ using RaftStore.Client;
 
 namespace RaftStore.Integration.Stability;
 
-/// <summary>Hard conditions must not look like a silent leader (ADR 59). Each may cost one election, and no lease. The clusters have TLS and users.</summary>
+/// <summary>
+/// Hard conditions must not look like a silent leader (ADR 59). Each may cost one election, and no lease. The clusters
+/// have TLS and users.
+/// </summary>
 public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Knobs.Number("STABILITY_SECONDS") ?? 600);
@@ -12,7 +15,8 @@ public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
     private TestCluster _cluster = null!;
     private int _keys;
 
-    public async ValueTask InitializeAsync() => _cluster = await TestCluster.StartSecuredAsync(3, "--enable-fault-injection");
+    public async ValueTask InitializeAsync() =>
+        _cluster = await TestCluster.StartSecuredAsync(3, "--enable-fault-injection");
 
     public ValueTask DisposeAsync()
     {
@@ -24,7 +28,11 @@ public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
     [Fact]
     public Task Leader_FloodedOnBusyCores_Stays()
     {
-        _owned.AddRange(Enumerable.Range(0, Environment.ProcessorCount).Select(_ => ServerProcess.StartProgram(["sha256sum", "/dev/zero"])));
+        _owned.AddRange(
+            Enumerable
+                .Range(0, Environment.ProcessorCount)
+                .Select(_ => ServerProcess.StartProgram(["sha256sum", "/dev/zero"]))
+        );
         return RunAsync(callers: 120, async client =>
         {
             await PutHundredAsync(client, keyCount: 5000);
@@ -50,20 +58,28 @@ public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
 
     [Fact]
     public Task Leader_200MsAwayWithJitter_Stays() => RunAsync(callers: 1, async client =>
-    {
-        foreach (TestNode node in _cluster.Nodes)
         {
-            string peers = string.Join(',', _cluster.Nodes.Except([node]).Select(peer => $"\"{peer.Name}\""));
-            await node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"to":[{{peers}}],"delayMs":{{Random.Shared.Next(50, 150)}}}""");
-        }
+            foreach (TestNode node in _cluster.Nodes)
+            {
+                string peers = string.Join(',', _cluster.Nodes.Except([node]).Select(peer => $"\"{peer.Name}\""));
+                await node.Http.ExpectOkAsync(
+                    HttpMethod.Post,
+                    "/v1/faults",
+                    $$"""{"to":[{{peers}}],"delayMs":{{Random.Shared.Next(50, 150)}}}"""
+                );
+            }
 
-        await client.PutAsync("k", "v");
-    });
+            await client.PutAsync("k", "v");
+        });
 
     [Fact]
     public async Task Leader_WithSyncsOf500Ms_Stays()
     {
-        await Task.WhenAll(_cluster.Nodes.Select(node => node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":500}""")));
+        await Task.WhenAll(
+            _cluster.Nodes.Select(node =>
+                node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":500}""")
+            )
+        );
         await RunAsync(callers: 32, client => client.PutAsync("k", "v"));
     }
 
@@ -77,19 +93,22 @@ public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
 
         await RunAsync(callers: 4, client => PutHundredAsync(client, keyCount));
 
-        Assert.True(await TestCluster.StatusNumberAsync(_cluster.Nodes[0], "snapshotIndex") > snapshotIndex, "The run was too short for a snapshot.");
+        Assert.True(
+            await TestCluster.StatusNumberAsync(_cluster.Nodes[0], "snapshotIndex") > snapshotIndex,
+            "The run was too short for a snapshot."
+        );
     }
 
     [Fact]
     public Task Leader_PausingFor400Ms_Stays() => RunAsync(callers: 1, async client =>
-    {
-        await Eventually.PassAsync(TimeSpan.FromSeconds(3));
-        TestNode leader = await _cluster.LeaderAsync();
-        leader.Pause();
-        await Eventually.PassAsync(TimeSpan.FromMilliseconds(400));
-        leader.Resume();
-        await client.PutAsync("k", "v");
-    });
+        {
+            await Eventually.PassAsync(TimeSpan.FromSeconds(3));
+            TestNode leader = await _cluster.LeaderAsync();
+            leader.Pause();
+            await Eventually.PassAsync(TimeSpan.FromMilliseconds(400));
+            leader.Resume();
+            await client.PutAsync("k", "v");
+        });
 
     private RaftStoreClient Connect(IEnumerable<TestNode> nodes) =>
         new($"{string.Join(',', nodes.Select(node => node.ClientAddress))};{_cluster.RootLogin};Timeout=1m");
@@ -111,7 +130,10 @@ public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
     {
         await using RaftStoreClient holder = Connect(_cluster.Nodes);
         await using RaftStoreClient client = Connect(_cluster.Nodes);
-        await using ILockHandle held = await holder.Locks.AcquireAsync("held", new LockOptions { Ttl = TimeSpan.FromSeconds(10) });
+        await using ILockHandle held = await holder.Locks.AcquireAsync(
+            "held",
+            new LockOptions { Ttl = TimeSpan.FromSeconds(10) }
+        );
         long firstTerm = await _cluster.TermAsync();
         int steps = 0;
         Stopwatch clock = Stopwatch.StartNew();

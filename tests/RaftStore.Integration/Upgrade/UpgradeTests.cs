@@ -4,8 +4,11 @@ using RaftStore.Kv;
 
 namespace RaftStore.Integration.Upgrade;
 
-/// <summary>This build and its successor, in one cluster. The successor is this checkout with <c>next-version.patch</c>: it has one more rules version, which
-/// refuses puts below <c>retired/</c>. <c>NEXT_RAFTSTORE</c> names its <c>raftstore.dll</c>.</summary>
+/// <summary>
+/// This build and its successor, in one cluster. The successor is this checkout with <c>next-version.patch</c>: it has
+/// one more rules version, which refuses puts below <c>retired/</c>. <c>NEXT_RAFTSTORE</c> names its
+/// <c>raftstore.dll</c>.
+/// </summary>
 public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 {
     private const long OldRules = (long)RulesVersion.Latest;
@@ -25,8 +28,22 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     public async Task RollingUpgrade_BackAndForthUnderCheck_IsLinearizable()
     {
         await StartAsync(Old, Old, Old);
-        using ServerProcess check = ServerProcess.StartProgram([.. Programs.Kvctl, "check", "--duration", "1h", "--rate", "600", "--clients", "16",
-            "-o", "json", "--report", Path.Combine(_cluster.Directory, "report.html"), "--endpoints", Endpoints(Nodes)]);
+        using ServerProcess check = ServerProcess.StartProgram([
+            .. Programs.Kvctl,
+            "check",
+            "--duration",
+            "1h",
+            "--rate",
+            "600",
+            "--clients",
+            "16",
+            "-o",
+            "json",
+            "--report",
+            Path.Combine(_cluster.Directory, "report.html"),
+            "--endpoints",
+            Endpoints(Nodes),
+        ]);
         await WritesContinueAsync();
 
         await RollAsync(New);
@@ -43,7 +60,9 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         await check.ExitCodeAsync();
         string result = check.Output.Split('\n').Single(line => line.StartsWith('{'));
         JsonElement summary = JsonSerializer.Deserialize<JsonElement>(result);
-        output.WriteLine($"{result}\nThe longest time without an acknowledged write: {summary.GetProperty("longestWithoutWriteMs")} ms");
+        output.WriteLine(
+            $"{result}\nThe longest time without an acknowledged write: {summary.GetProperty("longestWithoutWriteMs")} ms"
+        );
         Assert.True(summary.Text("verdict") == "linearizable", check.Output);
     }
 
@@ -60,7 +79,8 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             await RenewEverywhereAsync(id: 1);
         }
 
-        // The lease is renewed in the leader's memory. It must survive the change of rules, and the next leader inherits it.
+        // The lease is renewed in the leader's memory. It must survive the change of rules, and the next leader
+        // inherits it.
         await KvctlAsync(0, Nodes, "upgrade", "finalize");
         await RenewEverywhereAsync(id: 1);
         await RestartAsync(await _cluster.LeaderAsync(), New);
@@ -69,7 +89,9 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         // On a stalled machine, this lease may end before its renewal.
         await GrantAsync(id: 2, "2s");
         await Nodes[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/leases/2/keepalive", "{}");
-        await HoldsAsync("the abandoned lease ends", async () => (await Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/v1/leases/2", json: null)).Status == 404);
+        await HoldsAsync("the abandoned lease ends", async () =>
+            (await Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/v1/leases/2", json: null)).Status == 404
+        );
         await RenewEverywhereAsync(id: 1);
         await StatesAgreeAsync();
     }
@@ -119,7 +141,19 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         using TestCluster restored = new(1);
         TestNode only = restored.Nodes[0];
-        await KvctlAsync(0, Nodes, "snapshot", "restore", backup, "--data", only.DataPath, "--name", only.Name, "--peer", only.PeerAddress);
+        await KvctlAsync(
+            0,
+            Nodes,
+            "snapshot",
+            "restore",
+            backup,
+            "--data",
+            only.DataPath,
+            "--name",
+            only.Name,
+            "--peer",
+            only.PeerAddress
+        );
         only.Start();
         await restored.AllReadyAsync();
         Assert.Equal(keys, await KeysAsync(only));
@@ -137,7 +171,8 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         await _cluster.PutAsync(Nodes[0], "retired/new-build", "value");
         await KvctlAsync(0, Nodes, "upgrade", "finalize");
-        (int status, string body) = await Nodes[0].Http.SendJsonAsync(HttpMethod.Put, "/v1/kv/retired/new-rules", "value");
+        (int status, string body) = await Nodes[0]
+            .Http.SendJsonAsync(HttpMethod.Put, "/v1/kv/retired/new-rules", "value");
         Assert.True(status == 403, body);
 
         // The node has no snapshot, so it replays both puts with the build whose newest rules refuse them.
@@ -174,25 +209,37 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         await StatesAgreeAsync();
     }
 
-    private static string Endpoints(IEnumerable<TestNode> nodes) => string.Join(',', nodes.Select(node => node.ClientAddress));
+    private static string Endpoints(IEnumerable<TestNode> nodes) =>
+        string.Join(',', nodes.Select(node => node.ClientAddress));
 
     private static Task<long> RulesAsync(TestNode node) => TestCluster.StatusNumberAsync(node, "rulesVersion");
 
     /// <summary>The keys that the transactions wrote, with their values and revisions.</summary>
-    private static async Task<string> KeysAsync(TestNode node) => (await node.Http.JsonAsync("/v1/kv?prefix=t/"))!.Value.GetProperty("items").GetRawText();
+    private static async Task<string> KeysAsync(TestNode node) =>
+        (await node.Http.JsonAsync("/v1/kv?prefix=t/"))!.Value.GetProperty("items").GetRawText();
 
-    private static async Task<string> KvctlAsync(int expectedCode, IEnumerable<TestNode> nodes, params string[] arguments)
+    private static async Task<string> KvctlAsync(
+        int expectedCode,
+        IEnumerable<TestNode> nodes,
+        params string[] arguments
+    )
     {
         (int code, string printed) = await ServerProcess.KvctlAsync([.. arguments, "--endpoints", Endpoints(nodes)]);
         Assert.True(code == expectedCode, $"kvctl {arguments[0]} exited with {code}:\n{printed}");
         return printed;
     }
 
-    /// <summary>Sends many kinds of request, and one that the new rules would refuse. Any response will do, as long as no node stops.</summary>
+    /// <summary>
+    /// Sends many kinds of request, and one that the new rules would refuse. Any response will do, as long as no node
+    /// stops.
+    /// </summary>
     private async Task SendVariousAsync(TestNode node)
     {
         string longKey = new('k', 5000);
-        string puts = string.Join(',', Enumerable.Range(0, 100).Select(i => $$$"""{"put":{"key":"t/{{{i}}}","value":"v"}}"""));
+        string puts = string.Join(
+            ',',
+            Enumerable.Range(0, 100).Select(i => $$$"""{"put":{"key":"t/{{{i}}}","value":"v"}}""")
+        );
         (HttpMethod Method, string Path, string Body)[] requests =
         [
             (HttpMethod.Post, "/v3/kv/compaction", "{}"),
@@ -200,8 +247,16 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             (HttpMethod.Delete, $"/v1/kv/{longKey}?prev=true", ""),
             (HttpMethod.Delete, $"/v1/kv?prefix={longKey}", ""),
             (HttpMethod.Post, "/v1/txn", $$$"""{"encoding":"utf8","success":[{"get":{"prefix":"{{{longKey}}}"}}]}"""),
-            (HttpMethod.Post, "/v1/txn", $$$"""{"encoding":"utf8","success":[{{{puts}}},{"get":{"prefix":"t/"}},{"delete":{"prefix":"u/","prev":true}}]}"""),
-            (HttpMethod.Post, "/v3/kv/txn", """{"success":[{"request_delete_range":{"key":"eg==","range_end":"AA=="}},{"request_put":{"key":"eg=="}}]}"""),
+            (
+                HttpMethod.Post,
+                "/v1/txn",
+                $$$"""{"encoding":"utf8","success":[{{{puts}}},{"get":{"prefix":"t/"}},{"delete":{"prefix":"u/","prev":true}}]}"""
+            ),
+            (
+                HttpMethod.Post,
+                "/v3/kv/txn",
+                """{"success":[{"request_delete_range":{"key":"eg==","range_end":"AA=="}},{"request_put":{"key":"eg=="}}]}"""
+            ),
             (HttpMethod.Post, "/v3/kv/put", """{"key":"dC8x","ignore_value":true}"""),
             (HttpMethod.Put, "/v1/kv/large", new string('v', 1_400_000)),
             (HttpMethod.Put, "/v1/kv/short?ttl=1s", "v"),
@@ -213,14 +268,20 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             (HttpMethod.Put, "/v1/quotas?prefix=quota/", """{"maxBytes":1024}"""),
             (HttpMethod.Post, "/v3/auth/role/add", """{"name":"system:node 1"}"""),
             (HttpMethod.Put, "/v1/auth/roles/long", $$"""{"permissions":[{"prefix":"{{longKey}}","access":"read"}]}"""),
-            (HttpMethod.Put, "/v1/auth/roles/app", """{"permissions":[{"prefix":"app/","access":"readwrite"}],"admin":["metrics"]}"""),
+            (
+                HttpMethod.Put,
+                "/v1/auth/roles/app",
+                """{"permissions":[{"prefix":"app/","access":"readwrite"}],"admin":["metrics"]}"""
+            ),
             (HttpMethod.Put, "/v1/auth/users/ada", """{"password":"secret"}"""),
             (HttpMethod.Post, "/v1/auth/login", """{"user":"ada","password":"secret"}"""),
             (HttpMethod.Post, "/v1/auth/tokens", """{"name":"machine","ttl":"1h"}"""),
         ];
         await _cluster.PutAsync(node, "t/1", "v");
         await _cluster.PutAsync(node, "retired/1", "v");
-        (int Status, string Body)[] responses = await Task.WhenAll(requests.Select(one => node.Http.SendJsonAsync(one.Method, one.Path, one.Body)));
+        (int Status, string Body)[] responses = await Task.WhenAll(
+            requests.Select(one => node.Http.SendJsonAsync(one.Method, one.Path, one.Body))
+        );
         output.WriteLine($"Through {node.Name}: {string.Join(' ', responses.Select(response => response.Status))}");
 
         // These statuses mean that a node failed, or that a peer refused a frame and the response was lost.
@@ -229,8 +290,16 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     }
 
     // After a timeout, the retry may find that the lease exists.
-    private Task GrantAsync(long id, string ttl) => HoldsAsync($"lease {id} is granted",
-        async () => (await Nodes[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/leases", $$"""{"id":"{{id}}","ttl":"{{ttl}}"}""")).Status is 200 or 201 or 409);
+    private Task GrantAsync(long id, string ttl) =>
+        HoldsAsync($"lease {id} is granted", async () =>
+            (
+                await Nodes[0]
+                    .Http.SendJsonAsync(HttpMethod.Post, "/v1/leases", $$"""{"id":"{{id}}","ttl":"{{ttl}}"}""")
+            ).Status
+                is 200
+                    or 201
+                    or 409
+        );
 
     /// <summary>Renews a lease through every node. It retries only while a node is unavailable.</summary>
     private async Task RenewEverywhereAsync(long id)
@@ -239,7 +308,11 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         {
             await HoldsAsync($"{node.Name} renews lease {id}", async () =>
             {
-                (int status, string body) = await node.Http.SendJsonAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", "{}");
+                (int status, string body) = await node.Http.SendJsonAsync(
+                    HttpMethod.Post,
+                    $"/v1/leases/{id}/keepalive",
+                    "{}"
+                );
                 Assert.True(status is 200 or 503 or 504, body);
                 return status == 200;
             });
@@ -248,17 +321,22 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
     /// <summary>Waits for a condition, but fails at once if a node has stopped.</summary>
     private Task HoldsAsync(string what, Func<Task<bool>> condition) => _cluster.HoldsAsync(what, () =>
-    {
-        Assert.All(Nodes, node => Assert.True(node.IsRunning, node.Output));
-        return condition();
-    });
+        {
+            Assert.All(Nodes, node => Assert.True(node.IsRunning, node.Output));
+            return condition();
+        });
 
     private Task AllReadyAsync() =>
-        HoldsAsync("every node is ready", async () => !(await Task.WhenAll(Nodes.Select(node => node.Http.IsReadyAsync()))).Contains(false));
+        HoldsAsync("every node is ready", async () =>
+            !(await Task.WhenAll(Nodes.Select(node => node.Http.IsReadyAsync()))).Contains(false)
+        );
 
     private async Task StartAsync(params string[] builds)
     {
-        Assert.SkipUnless(File.Exists(New), "NEXT_RAFTSTORE names no build of the next version. scripts/integration.sh Upgrade makes one.");
+        Assert.SkipUnless(
+            File.Exists(New),
+            "NEXT_RAFTSTORE names no build of the next version. scripts/integration.sh Upgrade makes one."
+        );
         foreach ((TestNode node, string build) in Nodes.Zip(builds))
         {
             node.DllPath = build;
@@ -269,7 +347,10 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         await HoldsAsync("the log has named its rules", async () => await RulesAsync(Nodes[^1]) == OldRules);
     }
 
-    /// <summary>Restarts every node with a build. While the versions are mixed, each of them leads. The last node is restarted as the leader.</summary>
+    /// <summary>
+    /// Restarts every node with a build. While the versions are mixed, each of them leads. The last node is restarted
+    /// as the leader.
+    /// </summary>
     private async Task RollAsync(string build)
     {
         foreach (TestNode node in Nodes)
@@ -289,17 +370,25 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         await AllReadyAsync();
     }
 
-    private Task LeadAsync(TestNode node) => HoldsAsync($"{node.Name} leads",
-        async () => (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", $$"""{"to":"{{node.Name}}"}""")).Status == 200);
+    private Task LeadAsync(TestNode node) =>
+        HoldsAsync($"{node.Name} leads", async () =>
+            (
+                await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", $$"""{"to":"{{node.Name}}"}""")
+            ).Status == 200
+        );
 
     private async Task WritesContinueAsync()
     {
         long target = await TestCluster.StatusNumberAsync(await _cluster.LeaderAsync(), "revision") + 200;
-        await HoldsAsync("every node applies more writes",
-            async () => (await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "revision")))).Min() >= target);
+        await HoldsAsync("every node applies more writes", async () =>
+            (await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "revision")))).Min() >= target
+        );
     }
 
-    /// <summary>Writes more than a log segment and the log's cache hold (64 MiB each), and then until every node has taken a snapshot.</summary>
+    /// <summary>
+    /// Writes more than a log segment and the log's cache hold (64 MiB each), and then until every node has taken a
+    /// snapshot.
+    /// </summary>
     private async Task DropOldestLogAsync()
     {
         for (int i = 0; i < 70; i++)
@@ -311,7 +400,9 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         await HoldsAsync("every node has a newer snapshot", async () =>
         {
             await FillAsync();
-            return (await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "snapshotIndex")))).Min() > index;
+            return (
+                    await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "snapshotIndex")))
+                ).Min() > index;
         });
 
         // Compacting keeps the snapshots small.
@@ -326,18 +417,23 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     {
         await LeadAsync(leader);
         TestNode node = await _cluster.JoinAsync(name, dllPath: build);
-        Assert.Matches(new Regex("^raftstore_snapshots_installed_total.* [1-9]", RegexOptions.Multiline),
-            (await node.Http.SendJsonAsync(HttpMethod.Get, "/metrics", json: null)).Body);
+        Assert.Matches(
+            new Regex("^raftstore_snapshots_installed_total.* [1-9]", RegexOptions.Multiline),
+            (await node.Http.SendJsonAsync(HttpMethod.Get, "/metrics", json: null)).Body
+        );
         return node;
     }
 
     /// <summary>Waits until every node has the same state hash at the same entry.</summary>
     private Task StatesAgreeAsync() => HoldsAsync("all nodes have the same state", async () =>
-    {
-        long index = await TestCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
-        JsonElement?[] statuses = await Task.WhenAll(Nodes.Select(node => node.Http.JsonAsync($"/v1/status?at={index}")));
-        return statuses.Select(status => status?.GetProperty("stateHash").GetRawText()).Distinct().ToArray() is [not null];
-    });
+        {
+            long index = await TestCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
+            JsonElement?[] statuses = await Task.WhenAll(
+                Nodes.Select(node => node.Http.JsonAsync($"/v1/status?at={index}"))
+            );
+            return statuses.Select(status => status?.GetProperty("stateHash").GetRawText()).Distinct().ToArray()
+                is [not null];
+        });
 
     /// <summary>Waits until a node exits with an error, and returns its last line.</summary>
     private async Task<string> RefusalAsync(TestNode node)

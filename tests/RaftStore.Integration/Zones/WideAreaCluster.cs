@@ -9,8 +9,11 @@ using RaftStore.Integration.Pods;
 
 namespace RaftStore.Integration.Zones;
 
-/// <summary>Nodes in network namespaces, with real delay between them. Each two nodes have a link of their own: two tap devices with vde's wirefilter in
-/// between. Clients use another network without delay, so every node has a client next to it. Nodes are numbered from 1.</summary>
+/// <summary>
+/// Nodes in network namespaces, with real delay between them. Each two nodes have a link of their own: two tap devices
+/// with vde's wirefilter in between. Clients use another network without delay, so every node has a client next to it.
+/// Nodes are numbered from 1.
+/// </summary>
 internal sealed partial class WideAreaCluster : IDisposable
 {
     private readonly string[] _flags;
@@ -28,7 +31,8 @@ internal sealed partial class WideAreaCluster : IDisposable
 
     public int[] Nodes { get; }
 
-    private IEnumerable<(int Left, int Right)> Links => Nodes.SelectMany(left => Nodes.Where(right => right > left).Select(right => (left, right)));
+    private IEnumerable<(int Left, int Right)> Links =>
+        Nodes.SelectMany(left => Nodes.Where(right => right > left).Select(right => (left, right)));
 
     public static string UrlOf(int node) => $"http://10.77.0.{node}:7400";
 
@@ -76,8 +80,10 @@ internal sealed partial class WideAreaCluster : IDisposable
         string members = string.Join(',', Nodes.Select(node => $"n{node}={PeerHostOf(node)}:7500"));
         foreach (int node in nodes)
         {
-            Network.Flags = ($"--listen http://0.0.0.0:7400 --advertise {UrlOf(node)} --peer-listen {PeerHostOf(node)}:7500 --cluster {members} --insecure "
-                + _flags[node - 1]).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+            Network.Flags = (
+                $"--listen http://0.0.0.0:7400 --advertise {UrlOf(node)} --peer-listen {PeerHostOf(node)}:7500 --cluster {members} --insecure "
+                + _flags[node - 1]
+            ).Split(' ', StringSplitOptions.RemoveEmptyEntries);
             Network.StartNodes(node);
         }
 
@@ -88,25 +94,33 @@ internal sealed partial class WideAreaCluster : IDisposable
     }
 
     /// <summary>Sets the delay from each node to each other node, in milliseconds.</summary>
-    public Task DelayAsync(Func<int, int, double> delayMs) => Task.WhenAll(Links.Select(async link =>
-    {
-        using Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        await socket.ConnectAsync(new UnixDomainSocketEndPoint(ConsoleOf(link.Left, link.Right)));
-        using StreamReader responses = new(new NetworkStream(socket));
-        foreach ((string direction, int from, int to) in new[] { ("LR", link.Left, link.Right), ("RL", link.Right, link.Left) })
-        {
-            // wirefilter takes one command per read, so wait for each response.
-            await socket.SendAsync(Encoding.ASCII.GetBytes($"delay {direction} {delayMs(from, to)}\n"));
-            string? line;
-            do
+    public Task DelayAsync(Func<int, int, double> delayMs) =>
+        Task.WhenAll(
+            Links.Select(async link =>
             {
-                line = await responses.ReadLineAsync();
-            }
-            while (line is not null && !line.StartsWith("VDEwf$ "));
+                using Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+                await socket.ConnectAsync(new UnixDomainSocketEndPoint(ConsoleOf(link.Left, link.Right)));
+                using StreamReader responses = new(new NetworkStream(socket));
+                foreach (
+                    (string direction, int from, int to) in new[]
+                    {
+                        ("LR", link.Left, link.Right),
+                        ("RL", link.Right, link.Left),
+                    }
+                )
+                {
+                    // wirefilter takes one command per read, so wait for each response.
+                    await socket.SendAsync(Encoding.ASCII.GetBytes($"delay {direction} {delayMs(from, to)}\n"));
+                    string? line;
+                    do
+                    {
+                        line = await responses.ReadLineAsync();
+                    } while (line is not null && !line.StartsWith("VDEwf$ "));
 
-            Assert.Equal("VDEwf$ 1000 Success", line);
-        }
-    }));
+                    Assert.Equal("VDEwf$ 1000 Success", line);
+                }
+            })
+        );
 
     /// <summary>The round trip between two nodes in milliseconds, measured with TCP handshakes.</summary>
     public async Task<double> RoundTripMsAsync(int from, int to)
@@ -123,16 +137,22 @@ internal sealed partial class WideAreaCluster : IDisposable
     {
         try
         {
-            using HttpResponseMessage response = await _http.PutAsync($"{UrlOf(node)}/v1/kv/k", new StringContent("v"), cancellationToken);
+            using HttpResponseMessage response = await _http.PutAsync(
+                $"{UrlOf(node)}/v1/kv/k",
+                new StringContent("v"),
+                cancellationToken
+            );
             return response.IsSuccessStatusCode;
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or OperationCanceledException)
         {
             return false;
         }
     }
 
-    public async Task PutAsync(int node) => Assert.True(await TryPutAsync(node), $"a put at n{node} failed:\n{Network.Logs}");
+    public async Task PutAsync(int node) =>
+        Assert.True(await TryPutAsync(node), $"a put at n{node} failed:\n{Network.Logs}");
 
     /// <summary>A linearizable read.</summary>
     public Task GetAsync(int node) => _http.GetStringAsync($"{UrlOf(node)}/v1/kv/k");
@@ -160,27 +180,46 @@ internal sealed partial class WideAreaCluster : IDisposable
 
     private string ConsoleOf(int left, int right) => $"{Network.Directory}/link{left}-{right}";
 
-    // wirefilter splits its argument at the first colon, so each tap's URL goes into a file. It ends with its standard input, so that is a FIFO.
+    // wirefilter splits its argument at the first colon, so each tap's URL goes into a file. It ends with its standard
+    // input, so that is a FIFO.
     private async Task CreateLinkAsync(int left, int right)
     {
-        (string console, string leftTap, string rightTap) = (ConsoleOf(left, right), $"tap{left}-{right}", $"tap{right}-{left}");
-        ServerProcess filter = Network.Start(PodNetwork.Outside, "sh", "-ec",
+        (string console, string leftTap, string rightTap) = (
+            ConsoleOf(left, right),
+            $"tap{left}-{right}",
+            $"tap{right}-{left}"
+        );
+        ServerProcess filter = Network.Start(
+            PodNetwork.Outside,
+            "sh",
+            "-ec",
             $"cd {Network.Directory}; mkfifo {console}.in; echo tap://{leftTap} >{leftTap}; echo tap://{rightTap} >{rightTap}; "
-            + $"exec wirefilter --vde-plug $PWD/{leftTap}:$PWD/{rightTap} --mgmt {console} <>{console}.in");
+                + $"exec wirefilter --vde-plug $PWD/{leftTap}:$PWD/{rightTap} --mgmt {console} <>{console}.in"
+        );
         await Network.PrintsAsync(filter, "starting");
         foreach ((int node, int peer, string tap) in new[] { (left, right, leftTap), (right, left, rightTap) })
         {
             await Network.ShellAsync(PodNetwork.Outside, $"ip link set {tap} netns {Network.NamespaceOf(node)}");
-            await Network.ShellAsync(node, $"ip address add {PeerHostOf(node)} peer {PeerHostOf(peer)} dev {tap} && ip link set {tap} up");
+            await Network.ShellAsync(
+                node,
+                $"ip address add {PeerHostOf(node)} peer {PeerHostOf(peer)} dev {tap} && ip link set {tap} up"
+            );
         }
     }
 
-    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    private async ValueTask<Stream> ConnectAsync(
+        SocketsHttpConnectionContext context,
+        CancellationToken cancellationToken
+    )
     {
         Socket socket = SocketIn(PodNetwork.Outside);
         try
         {
-            await socket.ConnectAsync(IPAddress.Parse(context.DnsEndPoint.Host), context.DnsEndPoint.Port, cancellationToken);
+            await socket.ConnectAsync(
+                IPAddress.Parse(context.DnsEndPoint.Host),
+                context.DnsEndPoint.Port,
+                cancellationToken
+            );
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch
@@ -190,13 +229,18 @@ internal sealed partial class WideAreaCluster : IDisposable
         }
     }
 
-    // A socket stays in the namespace of the thread that created it. The thread ends, so that nothing else runs in that namespace.
+    // A socket stays in the namespace of the thread that created it. The thread ends, so that nothing else runs in that
+    // namespace.
     private Socket SocketIn(int node)
     {
         using SafeFileHandle file = File.OpenHandle($"/proc/{Network.NamespaceOf(node)}/ns/net");
         Socket? socket = null;
-        Thread thread = new(() => socket = SetNamespace(file, 0) == 0
-            ? new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true } : null);
+        Thread thread = new(() =>
+            socket =
+                SetNamespace(file, 0) == 0
+                    ? new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }
+                    : null
+        );
         thread.Start();
         thread.Join();
         return socket ?? throw new IOException($"Cannot enter the namespace of node {node}.");

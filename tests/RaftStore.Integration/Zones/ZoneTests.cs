@@ -4,7 +4,9 @@ using static RaftStore.Integration.Zones.WideAreaCluster;
 
 namespace RaftStore.Integration.Zones;
 
-/// <summary>Clusters with real delay between their nodes. They print the figures of <c>docs/reference/measurements.md</c>.</summary>
+/// <summary>
+/// Clusters with real delay between their nodes. They print the figures of <c>docs/reference/measurements.md</c>.
+/// </summary>
 public sealed class ZoneTests(ITestOutputHelper output)
 {
     /// <summary>The zone of each of five voters.</summary>
@@ -21,27 +23,41 @@ public sealed class ZoneTests(ITestOutputHelper output)
         (int leader, long term) = await cluster.LeaderAsync();
         int[] followers = [.. cluster.Nodes.Except([leader])];
         using CancellationTokenSource stop = new();
-        Task<int[]> failures = Concurrently.RunAsync(writers, writer => WriteAsync(cluster, 1 + (writer % 3), stop.Token));
+        Task<int[]> failures = Concurrently.RunAsync(writers, writer =>
+            WriteAsync(cluster, 1 + (writer % 3), stop.Token)
+        );
         await Eventually.PassAsync(TimeSpan.FromSeconds(5));
         double normalMs = await PutAtFollowersMsAsync();
 
-        await cluster.DelayAsync((from, to) => from == leader ? outMs : to == leader ? inMs : 0);
+        await cluster.DelayAsync(
+            (from, to) =>
+                from == leader ? outMs
+                : to == leader ? inMs
+                : 0
+        );
         Task tenSeconds = Eventually.PassAsync(TimeSpan.FromSeconds(10));
         var clock = Stopwatch.StartNew();
-        await Eventually.HoldsAsync("another node leads", async () => (await cluster.LeaderAsync(followers[0])).Node != leader, () => cluster.Network.Logs);
+        await Eventually.HoldsAsync(
+            "another node leads",
+            async () => (await cluster.LeaderAsync(followers[0])).Node != leader,
+            () => cluster.Network.Logs
+        );
         TimeSpan movedAfter = clock.Elapsed;
         await tenSeconds;
         double laterMs = await PutAtFollowersMsAsync();
         await stop.CancelAsync();
 
-        output.WriteLine($"Leadership moved after {movedAfter.TotalSeconds:F1} s. A put took {normalMs:F2} ms before the delay, and {laterMs:F2} ms 10 s in.");
+        output.WriteLine(
+            $"Leadership moved after {movedAfter.TotalSeconds:F1} s. A put took {normalMs:F2} ms before the delay, and {laterMs:F2} ms 10 s in."
+        );
         Assert.Equal((term + 1, 0), ((await cluster.LeaderAsync()).Term, (await failures).Sum()));
         Assert.InRange(laterMs, 0, 2 * normalMs);
 
         // The moment in which the delay begins can also look like a silence.
         Assert.Matches("Transferring leadership|gave up its leader", cluster.Network.Logs);
 
-        Task<double> PutAtFollowersMsAsync() => MedianMsAsync(201, () => cluster.PutAsync(followers[Random.Shared.Next(2)]));
+        Task<double> PutAtFollowersMsAsync() =>
+            MedianMsAsync(201, () => cluster.PutAsync(followers[Random.Shared.Next(2)]));
     }
 
     [Theory]
@@ -58,18 +74,22 @@ public sealed class ZoneTests(ITestOutputHelper output)
         await Eventually.PassAsync(TimeSpan.FromSeconds(1));
         double[] laterMs = await MeasureAsync();
 
-        output.WriteLine("Put and read at the leader, then at a healthy follower, without and with a slow minority: "
-            + string.Join(", ", normalMs.Zip(laterMs, (normal, later) => $"{normal:F2} and {later:F2} ms")));
+        output.WriteLine(
+            "Put and read at the leader, then at a healthy follower, without and with a slow minority: "
+                + string.Join(", ", normalMs.Zip(laterMs, (normal, later) => $"{normal:F2} and {later:F2} ms"))
+        );
         Assert.Equal((leader, term), await cluster.LeaderAsync(leader));
 
         // A request that waited for a slow member would take at least 200 ms.
         Assert.All(laterMs, ms => Assert.InRange(ms, 0, 50));
 
         async Task<double[]> MeasureAsync() =>
-        [
-            await MedianMsAsync(301, () => cluster.PutAsync(leader)), await MedianMsAsync(301, () => cluster.GetAsync(leader)),
-            await MedianMsAsync(301, () => cluster.PutAsync(followers[^1])), await MedianMsAsync(301, () => cluster.GetAsync(followers[^1])),
-        ];
+            [
+                await MedianMsAsync(301, () => cluster.PutAsync(leader)),
+                await MedianMsAsync(301, () => cluster.GetAsync(leader)),
+                await MedianMsAsync(301, () => cluster.PutAsync(followers[^1])),
+                await MedianMsAsync(301, () => cluster.GetAsync(followers[^1])),
+            ];
     }
 
     [Fact]
@@ -79,9 +99,13 @@ public sealed class ZoneTests(ITestOutputHelper output)
         (int leader, _) = await cluster.LeaderAsync();
         double roundTripMs = await cluster.RoundTripMsAsync(leader, leader == 5 ? 1 : 5);
         double putMs = await MedianMsAsync(101, () => cluster.PutAsync(leader));
-        double busyMs = (await Concurrently.RunAsync(16, _ => MedianMsAsync(101, () => cluster.PutAsync(leader)))).Average();
+        double busyMs = (
+            await Concurrently.RunAsync(16, _ => MedianMsAsync(101, () => cluster.PutAsync(leader)))
+        ).Average();
 
-        output.WriteLine($"Round trip {roundTripMs:F1} ms. A put at the leader took {putMs:F1} ms with 1 client, and {busyMs:F1} ms with 16.");
+        output.WriteLine(
+            $"Round trip {roundTripMs:F1} ms. A put at the leader took {putMs:F1} ms with 1 client, and {busyMs:F1} ms with 16."
+        );
         Assert.InRange(putMs, 0.9 * roundTripMs, 1.2 * roundTripMs);
     }
 
@@ -93,20 +117,44 @@ public sealed class ZoneTests(ITestOutputHelper output)
         foreach (char zone in Zones.Distinct())
         {
             int[] lost = [.. cluster.Nodes.Where(node => Zones[node - 1] == zone)];
-            ServerProcess check = cluster.Network.Start(PodNetwork.Outside, [.. Programs.Kvctl, "--endpoints", UrlOf(1), "check", "--duration", "10s",
-                "--clients", "16", "--rate", "300", "--report", $"{cluster.Network.Directory}/report.html"]);
+            ServerProcess check = cluster.Network.Start(
+                PodNetwork.Outside,
+                [
+                    .. Programs.Kvctl,
+                    "--endpoints",
+                    UrlOf(1),
+                    "check",
+                    "--duration",
+                    "10s",
+                    "--clients",
+                    "16",
+                    "--rate",
+                    "300",
+                    "--report",
+                    $"{cluster.Network.Directory}/report.html",
+                ]
+            );
             await cluster.Network.PrintsAsync(check, "5 nodes");
             await Eventually.PassAsync(TimeSpan.FromSeconds(2));
             Array.ForEach(lost, node => cluster.Network[node].Kill());
             int survivor = cluster.Nodes.Except(lost).First();
-            await Eventually.HoldsAsync($"writes succeed without zone {zone}", () => cluster.TryPutAsync(survivor), () => cluster.Network.Logs);
+            await Eventually.HoldsAsync(
+                $"writes succeed without zone {zone}",
+                () => cluster.TryPutAsync(survivor),
+                () => cluster.Network.Logs
+            );
             await Eventually.PassAsync(TimeSpan.FromSeconds(3));
             await cluster.StartNodesAsync(lost);
             Assert.True(await check.ExitCodeAsync() == 0, check.Output);
             await PreferredLeadsAsync();
         }
 
-        Task PreferredLeadsAsync() => Eventually.HoldsAsync("n1 leads", async () => (await cluster.LeaderAsync()).Node == 1, () => cluster.Network.Logs);
+        Task PreferredLeadsAsync() =>
+            Eventually.HoldsAsync(
+                "n1 leads",
+                async () => (await cluster.LeaderAsync()).Node == 1,
+                () => cluster.Network.Logs
+            );
     }
 
     [Fact]
@@ -127,8 +175,11 @@ public sealed class ZoneTests(ITestOutputHelper output)
         for (; !stop.IsCancellationRequested; resets++)
         {
             int[] ends = [.. cluster.Nodes.Shuffle()];
-            await cluster.Network.ShellAsync(ends[0], "nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; }; "
-                + $"add rule ip cut in ip saddr {PeerHostOf(ends[1])} ip protocol tcp reject with tcp reset'; sleep 0.2; nft delete table ip cut");
+            await cluster.Network.ShellAsync(
+                ends[0],
+                "nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; }; "
+                    + $"add rule ip cut in ip saddr {PeerHostOf(ends[1])} ip protocol tcp reject with tcp reset'; sleep 0.2; nft delete table ip cut"
+            );
             await Eventually.PassAsync(TimeSpan.FromMilliseconds(Random.Shared.Next(1000, 3000)));
         }
 
@@ -148,7 +199,9 @@ public sealed class ZoneTests(ITestOutputHelper output)
     public async Task Regions_AtAnyDistance_ServeAndFailOver(int distanceMs, int electionTimeoutMs)
     {
         using WideAreaCluster cluster = await StartAsync(
-            (_, _) => distanceMs / 2.0, [.. Enumerable.Repeat($"--election-timeout-min {electionTimeoutMs}ms", 3)]);
+            (_, _) => distanceMs / 2.0,
+            [.. Enumerable.Repeat($"--election-timeout-min {electionTimeoutMs}ms", 3)]
+        );
         (int leader, long term) = await cluster.LeaderAsync();
         int follower = 1 + (leader % 3);
         List<double> row =
@@ -164,7 +217,12 @@ public sealed class ZoneTests(ITestOutputHelper output)
 
         foreach (int signal in new[] { Signals.Kill, Signals.Stop })
         {
-            double[] outagesMs = [await FailOverMsAsync(cluster, signal), await FailOverMsAsync(cluster, signal), await FailOverMsAsync(cluster, signal)];
+            double[] outagesMs =
+            [
+                await FailOverMsAsync(cluster, signal),
+                await FailOverMsAsync(cluster, signal),
+                await FailOverMsAsync(cluster, signal),
+            ];
             row.Add(outagesMs.Order().ElementAt(1));
         }
 
@@ -172,11 +230,14 @@ public sealed class ZoneTests(ITestOutputHelper output)
     }
 
     // The zones are a round trip of 30 ms apart.
-    private static Task<WideAreaCluster> StartInZonesAsync(int preferred = 0) => StartAsync(
-        (from, to) => Zones[from - 1] == Zones[to - 1] ? 0 : 15,
-        [.. Zones.Select((zone, i) => $"--zone {zone} --leader-priority {(i + 1 == preferred ? 1 : 0)}")]);
+    private static Task<WideAreaCluster> StartInZonesAsync(int preferred = 0) =>
+        StartAsync(
+            (from, to) => Zones[from - 1] == Zones[to - 1] ? 0 : 15,
+            [.. Zones.Select((zone, i) => $"--zone {zone} --leader-priority {(i + 1 == preferred ? 1 : 0)}")]
+        );
 
-    // The time from the signal until a put at a follower succeeds. A new put starts every 20 ms, because an earlier put may wait for the old leader.
+    // The time from the signal until a put at a follower succeeds. A new put starts every 20 ms, because an earlier put
+    // may wait for the old leader.
     private static async Task<double> FailOverMsAsync(WideAreaCluster cluster, int signal)
     {
         await Eventually.PassAsync(TimeSpan.FromSeconds(1));
@@ -199,7 +260,10 @@ public sealed class ZoneTests(ITestOutputHelper output)
         await cluster.StartNodesAsync(leader);
         return await recovered.Task;
 
-        async Task PutAsync() => _ = await cluster.TryPutAsync(1 + (leader % 3), stop.Token) && recovered.TrySetResult(clock.Elapsed.TotalMilliseconds);
+        async Task PutAsync() =>
+            _ =
+                await cluster.TryPutAsync(1 + (leader % 3), stop.Token)
+                && recovered.TrySetResult(clock.Elapsed.TotalMilliseconds);
     }
 
     // Returns the number of puts that failed.

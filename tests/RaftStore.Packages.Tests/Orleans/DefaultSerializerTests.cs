@@ -5,8 +5,10 @@ using Orleans.Storage;
 
 namespace RaftStore.Orleans.Tests;
 
-/// <summary>Orleans 10.4.2's default JSON serializer leaves out zeros and nulls. Source: the settings in
-/// src/Orleans.Core/Serialization/OrleansJsonSerializerSettings.cs.</summary>
+/// <summary>
+/// Orleans 10.4.2's default JSON serializer leaves out zeros and nulls. Source: the settings in
+/// src/Orleans.Core/Serialization/OrleansJsonSerializerSettings.cs.
+/// </summary>
 public sealed class DefaultSerializerTests(Stores stores)
 {
     private readonly GrainId _grain = GrainId.Create("product", Guid.NewGuid().ToString("N"));
@@ -18,7 +20,15 @@ public sealed class DefaultSerializerTests(Stores stores)
     {
         using IHost silo = Build();
 
-        MarkedProduct read = await RoundTripAsync(silo, new MarkedProduct { Stock = 0, Listed = false, Note = null });
+        MarkedProduct read = await RoundTripAsync(
+            silo,
+            new MarkedProduct
+            {
+                Stock = 0,
+                Listed = false,
+                Note = null,
+            }
+        );
 
         Assert.Equal((0, false, null), (read.Stock, read.Listed, read.Note));
         Assert.Contains("\"Stock\":0", await stores.ForSilos.GetStringAsync(Key));
@@ -30,7 +40,10 @@ public sealed class DefaultSerializerTests(Stores stores)
         using IHost silo = Build();
         await RoundTripAsync(silo, new MarkedProduct());
 
-        string json = silo.Services.GetRequiredService<IGrainStorageSerializer>().Serialize(new MarkedProduct { Stock = 0, Note = null }).ToString();
+        string json = silo
+            .Services.GetRequiredService<IGrainStorageSerializer>()
+            .Serialize(new MarkedProduct { Stock = 0, Note = null })
+            .ToString();
 
         Assert.DoesNotContain("Stock", json);
         Assert.DoesNotContain("Note", json);
@@ -41,21 +54,30 @@ public sealed class DefaultSerializerTests(Stores stores)
     public async Task State_SiloHasOtherJsonSettings_FollowsThem()
     {
         using IHost silo = Build(services =>
-            services.Configure<OrleansJsonSerializerOptions>(options => options.JsonSerializerSettings.Formatting = Formatting.Indented));
+            services.Configure<OrleansJsonSerializerOptions>(options =>
+                options.JsonSerializerSettings.Formatting = Formatting.Indented
+            )
+        );
 
         await RoundTripAsync(silo, new MarkedProduct { Stock = 0 });
 
         Assert.Contains("\"Stock\": 0", await stores.ForSilos.GetStringAsync(Key));
     }
 
-    // Orleans' own settings write such state, and refuse to read it: findings/orleans-json-writes-state-it-cannot-read.sh.
+    // Orleans' own settings write such state, and refuse to read it:
+    // findings/orleans-json-writes-state-it-cannot-read.sh.
     [Fact]
     public async Task State_WithoutAttributes_ReadsBack()
     {
         using IHost silo = Build();
 
         Assert.Equal(0, (await RoundTripAsync(silo, new PlainProduct { Stock = 0 })).Stock);
-        Assert.Equal(0, Assert.Single(await RoundTripAsync<List<PlainProduct>>(silo, [new PlainProduct { Stock = 0 }], "list")).Stock);
+        Assert.Equal(
+            0,
+            Assert
+                .Single(await RoundTripAsync<List<PlainProduct>>(silo, [new PlainProduct { Stock = 0 }], "list"))
+                .Stock
+        );
     }
 
     [Fact]
@@ -73,7 +95,9 @@ public sealed class DefaultSerializerTests(Stores stores)
     public async Task Read_JsonOfOrleansDefault_IsAccepted()
     {
         using IHost silo = Build();
-        BinaryData json = silo.Services.GetRequiredService<IGrainStorageSerializer>().Serialize(new MarkedProduct { Stock = 3 });
+        BinaryData json = silo
+            .Services.GetRequiredService<IGrainStorageSerializer>()
+            .Serialize(new MarkedProduct { Stock = 3 });
         await stores.ForSilos.PutAsync(Key, json.ToMemory());
         GrainState<MarkedProduct> state = new();
 
@@ -102,7 +126,9 @@ public sealed class DefaultSerializerTests(Stores stores)
     [InlineData("Default")]
     public async Task State_BinarySerializerForTheSiloOrTheProvider_KeepsMembersById(string? key)
     {
-        using IHost silo = Build(services => services.AddKeyedSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>(key));
+        using IHost silo = Build(services =>
+            services.AddKeyedSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>(key)
+        );
         IGrainStorage storage = silo.Services.GetRequiredService<IGrainStorage>();
         await storage.WriteStateAsync("state", _grain, new GrainState<MarkedProduct>(new MarkedProduct { Stock = 0 }));
         GrainState<RenamedProduct> state = new();

@@ -10,7 +10,9 @@ namespace RaftStore.Orleans.Tests;
 /// <summary>Creates providers through their public registration methods, but without the cost of a silo.</summary>
 public abstract class ProviderTests : IAsyncDisposable
 {
-    private static readonly ServiceProvider Serialization = new ServiceCollection().AddSerializer().BuildServiceProvider();
+    private static readonly ServiceProvider Serialization = new ServiceCollection()
+        .AddSerializer()
+        .BuildServiceProvider();
 
     private readonly List<ServiceProvider> _hosts = [];
 
@@ -38,15 +40,19 @@ public abstract class ProviderTests : IAsyncDisposable
         return storage;
     }
 
-    protected IServiceProvider Silo(Action<ISiloBuilder> configure, string? serviceId = null, string clusterId = "blue") =>
-        Build(configure, serviceId ?? ServiceId, clusterId);
+    protected IServiceProvider Silo(
+        Action<ISiloBuilder> configure,
+        string? serviceId = null,
+        string clusterId = "blue"
+    ) => Build(configure, serviceId ?? ServiceId, clusterId);
 
     protected IServiceProvider Client(Action<IClientBuilder> configure) => Build(configure, ServiceId, "blue");
 
     private ServiceProvider Build(Action<Builder> configure, string serviceId, string clusterId)
     {
         Builder builder = new();
-        builder.Services.AddLogging()
+        builder
+            .Services.AddLogging()
             .Configure<ClusterOptions>(options => (options.ServiceId, options.ClusterId) = (serviceId, clusterId))
             .AddSingleton(Serialization.GetRequiredService<IActivatorProvider>())
             .AddSingleton<IGrainStorageSerializer>(new OrleansGrainStorageSerializer(Serializer));

@@ -27,7 +27,9 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         IGrainStorage storage = await OpenAsync();
         GrainState<List<string>> stored = await WriteAsync(storage, "tea");
 
-        var conflict = await Assert.ThrowsAsync<InconsistentStateException>(() => storage.WriteStateAsync("cart", Alice, new GrainState<int>(1, "1")));
+        var conflict = await Assert.ThrowsAsync<InconsistentStateException>(() =>
+            storage.WriteStateAsync("cart", Alice, new GrainState<int>(1, "1"))
+        );
 
         Assert.Equal((stored.ETag, "1"), (conflict.StoredEtag, conflict.CurrentEtag));
     }
@@ -51,8 +53,14 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         await stores.ForSilos.PutAsync(Key, "text");
         GrainState<int> state = new();
 
-        await Assert.AllAsync([storage.ReadStateAsync("cart", Alice, state), storage.WriteStateAsync("cart", Alice, state)], async call =>
-            Assert.Matches($"(?s){Key}.*the reason", AsTheCallerSeesIt(await Assert.ThrowsAnyAsync<Exception>(() => call)).Message));
+        await Assert.AllAsync(
+            [storage.ReadStateAsync("cart", Alice, state), storage.WriteStateAsync("cart", Alice, state)],
+            async call =>
+                Assert.Matches(
+                    $"(?s){Key}.*the reason",
+                    AsTheCallerSeesIt(await Assert.ThrowsAnyAsync<Exception>(() => call)).Message
+                )
+        );
     }
 
     [Fact]
@@ -62,7 +70,9 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         GrainState<List<string>> state = await WriteAsync(storage, "tea");
         state.State!.Add(new string('x', 2 << 20));
 
-        var failure = AsTheCallerSeesIt(await Assert.ThrowsAsync<RaftStoreProviderException>(() => storage.WriteStateAsync("cart", Alice, state)));
+        var failure = AsTheCallerSeesIt(
+            await Assert.ThrowsAsync<RaftStoreProviderException>(() => storage.WriteStateAsync("cart", Alice, state))
+        );
 
         Assert.Equal((RaftStoreErrorCode.ValueTooLarge, WriteOutcome.NotApplied), (failure.Code, failure.Outcome));
         Assert.Contains(Key, failure.Message);
@@ -74,7 +84,9 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
     public async Task WriteAndClear_FirstResponseLost_SucceedWithoutAConflict()
     {
         int responsesToLose = 0;
-        IGrainStorage storage = await InterceptedAsync(() => Interlocked.Exchange(ref responsesToLose, 0) > 0 ? LoseAsync() : Task.CompletedTask);
+        IGrainStorage storage = await InterceptedAsync(() =>
+            Interlocked.Exchange(ref responsesToLose, 0) > 0 ? LoseAsync() : Task.CompletedTask
+        );
 
         responsesToLose = 1;
         GrainState<List<string>> state = await WriteAsync(storage, "tea");
@@ -93,7 +105,9 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         IGrainStorage lossy = await InterceptedAsync(LoseAsync, exactlyOnce: false);
         GrainState<List<string>> state = new(["tea"]);
 
-        var failure = await Assert.ThrowsAsync<RaftStoreProviderException>(() => lossy.WriteStateAsync("cart", Alice, state));
+        var failure = await Assert.ThrowsAsync<RaftStoreProviderException>(() =>
+            lossy.WriteStateAsync("cart", Alice, state)
+        );
 
         Assert.Equal(WriteOutcome.Unknown, AsTheCallerSeesIt(failure).Outcome);
         Assert.Contains("may have been applied", failure.Message);
@@ -112,26 +126,33 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
             await LoseAsync();
         });
 
-        var failure = await Assert.ThrowsAnyAsync<OperationCanceledException>(
-            () => storage.WriteStateAsync("cart", Alice, new GrainState<int>(1), cancellation.Token));
+        var failure = await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            storage.WriteStateAsync("cart", Alice, new GrainState<int>(1), cancellation.Token)
+        );
 
         Assert.Equal(cancellation.Token, failure.CancellationToken);
         Assert.True(AsTheCallerSeesIt(failure).MayHaveBeenApplied());
     }
 
-    protected override Task<Action<ISiloBuilder>> SiloAsync(IGrainStorageSerializer? serializer) => Task.FromResult<Action<ISiloBuilder>>(
-        silo => silo.AddRaftStoreGrainStorageAsDefault(options => options.GrainStorageSerializer = serializer!).Services.AddSingleton(stores.ForSilos));
+    protected override Task<Action<ISiloBuilder>> SiloAsync(IGrainStorageSerializer? serializer) =>
+        Task.FromResult<Action<ISiloBuilder>>(silo =>
+            silo.AddRaftStoreGrainStorageAsDefault(options => options.GrainStorageSerializer = serializer!)
+                .Services.AddSingleton(stores.ForSilos)
+        );
 
-    private static Task LoseAsync() => Task.FromException(new HttpRequestException(HttpRequestError.ResponseEnded, "The test dropped the response."));
+    private static Task LoseAsync() =>
+        Task.FromException(new HttpRequestException(HttpRequestError.ResponseEnded, "The test dropped the response."));
 
     private static T AsTheCallerSeesIt<T>(T failure)
-        where T : Exception => Assert.IsAssignableFrom<T>(Serializer.Deserialize<Exception>(Serializer.SerializeToArray<Exception>(failure)));
+        where T : Exception =>
+        Assert.IsAssignableFrom<T>(Serializer.Deserialize<Exception>(Serializer.SerializeToArray<Exception>(failure)));
 
     private Task<IGrainStorage> InterceptedAsync(Func<Task> afterWrite, bool exactlyOnce = true)
     {
         IRaftStoreClient client = stores.CreateClient(
             InterceptingHandler.Attach(request => request.Method == HttpMethod.Get ? Task.CompletedTask : afterWrite())
-            + (options => options.ExactlyOnce = exactlyOnce));
+                + (options => options.ExactlyOnce = exactlyOnce)
+        );
         return StartStorageAsync(Silo(silo => silo.AddRaftStoreGrainStorageAsDefault().Services.AddSingleton(client)));
     }
 
@@ -142,6 +163,7 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
 
         public T Deserialize<T>(BinaryData input) => throw Failure();
 
-        private static Newtonsoft.Json.JsonSerializationException Failure() => new("It failed.", new InvalidOperationException("the reason"));
+        private static Newtonsoft.Json.JsonSerializationException Failure() =>
+            new("It failed.", new InvalidOperationException("the reason"));
     }
 }

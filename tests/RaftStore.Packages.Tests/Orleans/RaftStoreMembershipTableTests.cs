@@ -17,11 +17,14 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
             [
                 "heartbeats/10.0.0.1:11111@1 \"2026-01-01T12:00:00.1234567Z\"",
                 """silos/10.0.0.1:11111@1 {"address":"10.0.0.1:11111@1","status":"Active","proxyPort":30000,"hostName":"host","siloName":"silo","roleName":"""
-                + "\"role\",\"updateZone\":3,\"faultZone\":4,\"startTime\":\"2026-01-01T11:59:00.1234567Z\",\"iAmAliveTime\":\"2026-01-01T12:00:00.1234567Z\""
-                + ""","suspects":[{"silo":"10.0.0.1:11111@2","time":"2026-01-01T12:00:00.1234567Z"}]}""",
+                    + "\"role\",\"updateZone\":3,\"faultZone\":4,\"startTime\":\"2026-01-01T11:59:00.1234567Z\",\"iAmAliveTime\":\"2026-01-01T12:00:00.1234567Z\""
+                    + ""","suspects":[{"silo":"10.0.0.1:11111@2","time":"2026-01-01T12:00:00.1234567Z"}]}""",
                 "version 1",
             ],
-            (await stores.ForSilos.ListAsync(Prefix)).Entries.Select(entry => $"{entry.Key} {entry.Value}"[Prefix.Length..]));
+            (await stores.ForSilos.ListAsync(Prefix)).Entries.Select(entry =>
+                $"{entry.Key} {entry.Value}"[Prefix.Length..]
+            )
+        );
     }
 
     [Fact]
@@ -38,7 +41,9 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
 
         // A slow machine may cause retries, which carry the same idempotency key.
         Assert.Single(requests.Select(request => request.Headers.GetValues("Idempotency-Key").Single()).Distinct());
-        Assert.All(requests, request => Assert.Equal((HttpMethod.Put, 0), (request.Method, request.Headers.IfMatch.Count)));
+        Assert.All(requests, request =>
+            Assert.Equal((HttpMethod.Put, 0), (request.Method, request.Headers.IfMatch.Count))
+        );
     }
 
     [Fact]
@@ -48,11 +53,16 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
         IMembershipTable writer = await OpenAsync(Row(1));
         foreach (int[] chunk in Enumerable.Range(0, ListOptions.MaxPageSize).Chunk(100))
         {
-            await chunk.Aggregate(stores.ForSilos.Txn(), (txn, i) => txn.Put($"{Prefix}heartbeats/{i}", "")).CommitAsync();
+            await chunk
+                .Aggregate(stores.ForSilos.Txn(), (txn, i) => txn.Put($"{Prefix}heartbeats/{i}", ""))
+                .CommitAsync();
         }
 
         int requests = 0;
-        MembershipTableData read = await Intercepted(_ => InsertAsync(writer, Row(1 + Interlocked.Increment(ref requests)))).ReadAllAsync();
+        MembershipTableData read = await Intercepted(_ =>
+                InsertAsync(writer, Row(1 + Interlocked.Increment(ref requests)))
+            )
+            .ReadAllAsync();
 
         // An insert follows each response, so a read at two revisions would not add up.
         Assert.Equal(read.Version.Version, read.Members.Count);
@@ -64,7 +74,8 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
     {
         IMembershipTable table = await OpenAsync(Row(1, SiloStatus.Dead));
 
-        await Intercepted(_ => table.UpdateIAmAliveAsync(Heartbeat(1, Noon.AddDays(2)))).CleanupDefunctSiloEntriesAsync(Noon.AddDays(1));
+        await Intercepted(_ => table.UpdateIAmAliveAsync(Heartbeat(1, Noon.AddDays(2))))
+            .CleanupDefunctSiloEntriesAsync(Noon.AddDays(1));
 
         Assert.Single((await table.ReadAllAsync()).Members);
     }
@@ -79,7 +90,10 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
 
         await table.CleanupDefunctSiloEntriesAsync(Noon.AddDays(1));
 
-        Assert.Equal(Prefix + "version", Assert.Single((await stores.ForSilos.ListAsync(Prefix)).Entries).Key.ToString());
+        Assert.Equal(
+            Prefix + "version",
+            Assert.Single((await stores.ForSilos.ListAsync(Prefix)).Entries).Key.ToString()
+        );
     }
 
     [Fact]
@@ -91,7 +105,9 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
         await InsertAsync(table, Row(2));
         RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
         MembershipTableData before = await table.ReadAllAsync();
-        Assert.True(await table.UpdateRowAsync(Row(2, SiloStatus.Dead), before.TryGet(Address(2))!.Item2, before.Version.Next()));
+        Assert.True(
+            await table.UpdateRowAsync(Row(2, SiloStatus.Dead), before.TryGet(Address(2))!.Item2, before.Version.Next())
+        );
         await table.CleanupDefunctSiloEntriesAsync(Noon.AddDays(1));
         await InsertAsync(table, Row(3));
 
@@ -101,26 +117,42 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
         MembershipTableData after = await table.ReadAllAsync();
 
         Assert.Equal(
-            [(Address(1), SiloStatus.Active), (Address(2), SiloStatus.Dead), (Address(3), SiloStatus.Active), (Address(4), SiloStatus.Active)],
-            after.Members.Select(member => (member.Item1.SiloAddress, member.Item1.Status)).OrderBy(member => member.SiloAddress));
+            [
+                (Address(1), SiloStatus.Active),
+                (Address(2), SiloStatus.Dead),
+                (Address(3), SiloStatus.Active),
+                (Address(4), SiloStatus.Active),
+            ],
+            after
+                .Members.Select(member => (member.Item1.SiloAddress, member.Item1.Status))
+                .OrderBy(member => member.SiloAddress)
+        );
         Assert.True(after.Version.Version > 4);
 
         async Task<IMembershipTable> JoinAsync()
         {
             IRaftStoreClient client = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
-            var joined = Silo(silo => silo.UseRaftStoreClustering().Services.AddSingleton(client)).GetRequiredService<IMembershipTable>();
+            var joined = Silo(silo => silo.UseRaftStoreClustering().Services.AddSingleton(client))
+                .GetRequiredService<IMembershipTable>();
             await joined.InitializeMembershipTableAsync(tryInitTableVersion: true);
             return joined;
         }
     }
 
     protected override Task<Action<ISiloBuilder>> SiloAsync() =>
-        Task.FromResult<Action<ISiloBuilder>>(silo => silo.UseRaftStoreClustering().Services.AddSingleton(stores.ForSilos));
+        Task.FromResult<Action<ISiloBuilder>>(silo =>
+            silo.UseRaftStoreClustering().Services.AddSingleton(stores.ForSilos)
+        );
 
     protected override Task<Action<IClientBuilder>> ClientAsync() =>
-        Task.FromResult<Action<IClientBuilder>>(client => client.UseRaftStoreClustering().Services.AddSingleton(stores.ForClients));
+        Task.FromResult<Action<IClientBuilder>>(client =>
+            client.UseRaftStoreClustering().Services.AddSingleton(stores.ForClients)
+        );
 
     private IMembershipTable Intercepted(Func<HttpRequestMessage, Task> afterResponse) =>
-        Silo(silo => silo.UseRaftStoreClustering().Services.AddSingleton(stores.CreateClient(InterceptingHandler.Attach(afterResponse))))
+        Silo(silo =>
+                silo.UseRaftStoreClustering()
+                    .Services.AddSingleton(stores.CreateClient(InterceptingHandler.Attach(afterResponse)))
+            )
             .GetRequiredService<IMembershipTable>();
 }

@@ -5,7 +5,8 @@ using StackExchange.Redis;
 
 namespace RaftStore.Orleans.Tests;
 
-// The contracts also run against Orleans' own Redis providers, which checks the tests. Each overridden property states where Redis differs.
+// The contracts also run against Orleans' own Redis providers, which checks the tests. Each overridden property states
+// where Redis differs.
 [Trait("Category", "Extended")]
 public sealed class RedisMembershipTableTests(Stores stores) : MembershipTableContract
 {
@@ -30,7 +31,8 @@ public sealed class RedisReminderTableTests(Stores stores) : ReminderTableContra
     protected override async Task<Action<ISiloBuilder>> SiloAsync()
     {
         string redis = await stores.RedisAsync();
-        return silo => silo.UseRedisReminderService(options => options.ConfigurationOptions = ConfigurationOptions.Parse(redis));
+        return silo =>
+            silo.UseRedisReminderService(options => options.ConfigurationOptions = ConfigurationOptions.Parse(redis));
     }
 }
 
@@ -44,10 +46,11 @@ public sealed class RedisGrainStorageTests(Stores stores) : GrainStorageContract
     protected override async Task<Action<ISiloBuilder>> SiloAsync(IGrainStorageSerializer? serializer)
     {
         string redis = await stores.RedisAsync();
-        return silo => silo.AddRedisGrainStorageAsDefault(options =>
-        {
-            options.ConfigurationOptions = ConfigurationOptions.Parse(redis);
-            options.GrainStorageSerializer = serializer!;
-        });
+        return silo =>
+            silo.AddRedisGrainStorageAsDefault(options =>
+            {
+                options.ConfigurationOptions = ConfigurationOptions.Parse(redis);
+                options.GrainStorageSerializer = serializer!;
+            });
     }
 }

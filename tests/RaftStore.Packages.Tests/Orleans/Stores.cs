@@ -6,7 +6,9 @@ using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Orleans.Tests;
 
-/// <summary>One RaftStore and one Redis for all tests that leave the store running. Each test uses its own service id.</summary>
+/// <summary>
+/// One RaftStore and one Redis for all tests that leave the store running. Each test uses its own service id.
+/// </summary>
 public sealed class Stores : IAsyncLifetime
 {
     private Task<RedisServer>? _redis;
@@ -23,7 +25,14 @@ public sealed class Stores : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
+        _cluster = await RaftStoreTestCluster.StartAsync(
+            new()
+            {
+                NodeCount = 1,
+                UseTls = true,
+                UseAuthentication = true,
+            }
+        );
         AuthClient auth = _cluster.CreateClient(options => options.Timeout = Eventually.Deadline).Auth;
         _siloToken = await GrantAsync("silo", "orleans/", "readwrite");
         _clientToken = await GrantAsync("client", "orleans/clusters/", "read");
@@ -31,23 +40,27 @@ public sealed class Stores : IAsyncLifetime
 
         async Task<string> GrantAsync(string name, string prefix, string access)
         {
-            await auth.PutRoleAsync(new RoleInfo { Name = name, Permissions = [new RolePermission(Prefix: prefix) { Access = access }] });
+            await auth.PutRoleAsync(
+                new RoleInfo { Name = name, Permissions = [new RolePermission(Prefix: prefix) { Access = access }] }
+            );
             return (await auth.MakeTokenAsync(name, [name])).Token!;
         }
     }
 
-    public IRaftStoreClient CreateClient(Action<RaftStoreClientOptions>? configure = null) => _cluster.CreateClient(options =>
-    {
-        (options.Token, options.Timeout) = (_siloToken, Eventually.Deadline);
-        configure?.Invoke(options);
-    });
+    public IRaftStoreClient CreateClient(Action<RaftStoreClientOptions>? configure = null) =>
+        _cluster.CreateClient(options =>
+        {
+            (options.Token, options.Timeout) = (_siloToken, Eventually.Deadline);
+            configure?.Invoke(options);
+        });
 
     /// <summary>The connection string of Redis. Skips the test if Redis is not installed.</summary>
     public async Task<string> RedisAsync()
     {
         Requires.Programs("redis-server");
-        return (await LazyInitializer.EnsureInitialized(ref _redis, ref _redisLock, RedisServer.StartAsync)).ConnectionString
-            + ",connectTimeout=120000,syncTimeout=120000";
+        return (
+                await LazyInitializer.EnsureInitialized(ref _redis, ref _redisLock, RedisServer.StartAsync)
+            ).ConnectionString + ",connectTimeout=120000,syncTimeout=120000";
     }
 
     public async ValueTask DisposeAsync()

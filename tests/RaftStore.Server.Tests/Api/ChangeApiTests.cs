@@ -9,7 +9,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-/// <summary>Times and authors, the list of changes, diffs and reverts. Each test has a server with the users root and ada, who may use <c>app/</c>.</summary>
+/// <summary>
+/// Times and authors, the list of changes, diffs and reverts. Each test has a server with the users root and ada, who
+/// may use <c>app/</c>.
+/// </summary>
 public sealed class ChangeApiTests : IAsyncLifetime
 {
     private const string Root = "root";
@@ -22,8 +25,11 @@ public sealed class ChangeApiTests : IAsyncLifetime
         _server = await TestServer.StartReadyAsync();
         await _server.SetAsync("requestCostMax", 50);
         await DoneAsync("PUT /v1/kv/before-auth", "1", user: null);
-        await DoneAsync("PUT /v1/auth/roles/app",
-            """{"permissions":[{"prefix":"app/","access":"read"},{"prefix":"app/own/","access":"write"}]}""", user: null);
+        await DoneAsync(
+            "PUT /v1/auth/roles/app",
+            """{"permissions":[{"prefix":"app/","access":"read"},{"prefix":"app/own/","access":"write"}]}""",
+            user: null
+        );
         await DoneAsync("PUT /v1/auth/users/root", """{"password":"secret","roles":["root"]}""", user: null);
         await DoneAsync("PUT /v1/auth/users/ada", """{"password":"secret","roles":["app"]}""", user: null);
         await DoneAsync("POST /v1/auth/enable", user: null);
@@ -49,7 +55,10 @@ public sealed class ChangeApiTests : IAsyncLifetime
         Assert.InRange(time, before.AddSeconds(-1), after.AddSeconds(1));
         Assert.InRange(plain.Content.Headers.LastModified!.Value, time.AddSeconds(-2), plain.Headers.Date!.Value);
         Assert.False(plain.Headers.Contains("RaftStore-Author"));
-        Assert.Equal(("user:ada", $"\"{revision}\""), (response.Header("RaftStore-Author"), response.Headers.ETag?.Tag));
+        Assert.Equal(
+            ("user:ada", $"\"{revision}\""),
+            (response.Header("RaftStore-Author"), response.Headers.ETag?.Tag)
+        );
 
         // With Last-Modified alone, a browser or a proxy may serve the value again without asking.
         Assert.True(plain.Headers.CacheControl?.NoCache);
@@ -64,7 +73,10 @@ public sealed class ChangeApiTests : IAsyncLifetime
         _server.Client.DefaultRequestHeaders.Add("Prefer", "author");
 
         // The leader corrects the time only if its own clock steps.
-        await host.StartedReplica.WriteAsync(new Kv.Commands.SetClockCommand(tomorrow.ToUnixTimeMilliseconds(), null).Encode(), host.Clock.NowMs + 120_000);
+        await host.StartedReplica.WriteAsync(
+            new Kv.Commands.SetClockCommand(tomorrow.ToUnixTimeMilliseconds(), null).Encode(),
+            host.Clock.NowMs + 120_000
+        );
         await PutAsync("k", "1");
         using HttpResponseMessage response = await SendAsync("GET /v1/kv/k");
 
@@ -77,17 +89,25 @@ public sealed class ChangeApiTests : IAsyncLifetime
     {
         await DoneAsync("POST /v3/kv/put", """{"key":"YXBwL293bi9r","value":"MQ=="}""", Ada);
         await PutAsync("app/short?ttl=1s", "1");
-        await Eventually.HoldsAsync("the lease expires", async () => !(await SendAsync("GET /v1/kv/app/short")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the lease expires", async () =>
+            !(await SendAsync("GET /v1/kv/app/short")).IsSuccessStatusCode
+        );
         await DoneAsync("DELETE /v1/kv?prefix=app/");
 
         ChangeLogResponse log = await GetAsync<ChangeLogResponse>("/v1/changes");
 
         Assert.Equal(
             [
-                "root (user): delete app/own/k", "lease expiry (lease-expiry): expire app/short", "root (user): put app/short", "ada (user): put app/own/k",
+                "root (user): delete app/own/k",
+                "lease expiry (lease-expiry): expire app/short",
+                "root (user): put app/short",
+                "ada (user): put app/own/k",
                 "anonymous (anonymous): put before-auth",
             ],
-            log.Revisions.Select(one => $"{one.Author} ({one.AuthorKind}): {one.Changes.Single().Type} {Text(one.Changes[0].Key)}"));
+            log.Revisions.Select(one =>
+                $"{one.Author} ({one.AuthorKind}): {one.Changes.Single().Type} {Text(one.Changes[0].Key)}"
+            )
+        );
         Assert.All(log.Revisions, one => Assert.NotNull(one.Time));
         Assert.Null(log.Next);
     }
@@ -100,16 +120,23 @@ public sealed class ChangeApiTests : IAsyncLifetime
         await PutManyAsync(["a", "app/1", "app/2", "app/3", "z"]);
         List<RevisionChanges> listed = [];
 
-        for (string? more = ""; more is not null;)
+        for (string? more = ""; more is not null; )
         {
             ChangeLogResponse page = await GetAsync<ChangeLogResponse>($"/v1/changes?limit=1&changes=2{more}", Ada);
             listed.AddRange(page.Revisions);
             more = page.Next is { } next ? $"&until={next}" : null;
         }
 
-        Assert.Equal([(first + 2, 3, "app/1 app/2"), (first, 1, "app/first")],
-            listed.Select(one => (one.Revision, one.Puts, string.Join(' ', one.Changes.Select(change => Text(change.Key))))));
-        Assert.Equal(first + 2, Assert.Single((await GetAsync<ChangeLogResponse>($"/v1/changes?since={first}", Ada)).Revisions).Revision);
+        Assert.Equal(
+            [(first + 2, 3, "app/1 app/2"), (first, 1, "app/first")],
+            listed.Select(one =>
+                (one.Revision, one.Puts, string.Join(' ', one.Changes.Select(change => Text(change.Key))))
+            )
+        );
+        Assert.Equal(
+            first + 2,
+            Assert.Single((await GetAsync<ChangeLogResponse>($"/v1/changes?since={first}", Ada)).Revisions).Revision
+        );
         await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync("GET /v1/changes?key=hidden", user: Ada));
     }
 
@@ -131,7 +158,10 @@ public sealed class ChangeApiTests : IAsyncLifetime
         await ProblemAssert.IsAsync(ProblemType.KeyNotFound, await SendAsync("GET /v1/kv/k?at=7d"));
 
         await DoneAsync("POST /v1/compact", $$"""{"revision":{{last}}}""");
-        Assert.Contains($"The oldest revision left is {last}", await ProblemAssert.IsAsync(ProblemType.Compacted, await SendAsync($"GET /v1/kv/k?at={at}")));
+        Assert.Contains(
+            $"The oldest revision left is {last}",
+            await ProblemAssert.IsAsync(ProblemType.Compacted, await SendAsync($"GET /v1/kv/k?at={at}"))
+        );
         Assert.Equal(last, (await GetAsync<MomentResponse>("/v1/revision?at=9999-01-01T00:00:00Z")).Revision);
     }
 
@@ -147,7 +177,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
         await DoneAsync("DELETE /v1/kv/app/temporary");
         List<KeyDifference> changes = [];
 
-        for (string? more = ""; more is not null;)
+        for (string? more = ""; more is not null; )
         {
             DiffResponse page = await GetAsync<DiffResponse>($"/v1/diff?from={from}&limit=1{more}", Ada);
             changes.Add(Assert.Single(page.Changes));
@@ -155,8 +185,12 @@ public sealed class ChangeApiTests : IAsyncLifetime
             await PutAsync("app/zzz", "after the first page");
         }
 
-        Assert.Equal(["app/changed: v -> new", "app/created:  -> new", "app/deleted: v -> "],
-            changes.Select(one => $"{Text((one.Before ?? one.After)!.Key)}: {Text(one.Before?.Value ?? default)} -> {Text(one.After?.Value ?? default)}"));
+        Assert.Equal(
+            ["app/changed: v -> new", "app/created:  -> new", "app/deleted: v -> "],
+            changes.Select(one =>
+                $"{Text((one.Before ?? one.After)!.Key)}: {Text(one.Before?.Value ?? default)} -> {Text(one.After?.Value ?? default)}"
+            )
+        );
     }
 
     [Fact]
@@ -170,8 +204,12 @@ public sealed class ChangeApiTests : IAsyncLifetime
         await PutAsync("elsewhere", "1");
         long before = await PutAsync("app/registration?ttl=1h", "1");
 
-        RevertResponse done =
-            Parse<RevertResponse>(await DoneAsync("POST /v1/revert?prefix=app/", $$"""{"to":"{{to}}","unchangedSince":{{preview.Revision}}}"""));
+        RevertResponse done = Parse<RevertResponse>(
+            await DoneAsync(
+                "POST /v1/revert?prefix=app/",
+                $$"""{"to":"{{to}}","unchangedSince":{{preview.Revision}}}"""
+            )
+        );
 
         Assert.Equal((2, 1, "app/leased"), (preview.Puts, preview.Deletes, Text(preview.LeasedKeys.Single())));
         Assert.Equal((before + 1, 2, 1, 2), (done.Revision, done.Puts, done.Deletes, done.Leased));
@@ -189,13 +227,21 @@ public sealed class ChangeApiTests : IAsyncLifetime
         string body = $$"""{"to":"{{to}}"}""";
 
         await ProblemAssert.IsAsync(
-            ProblemType.ConditionFailed, await SendAsync("POST /v1/revert?prefix=app/", $$"""{"to":"{{to}}","unchangedSince":{{to}}}"""));
+            ProblemType.ConditionFailed,
+            await SendAsync("POST /v1/revert?prefix=app/", $$"""{"to":"{{to}}","unchangedSince":{{to}}}""")
+        );
         await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync("POST /v1/revert?prefix=app/", body, Ada));
         await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, await SendAsync("POST /v1/revert?prefix=", body));
         await DoneAsync("PUT /v1/quotas?prefix=app/", """{"maxKeys":1}""");
-        await ProblemAssert.IsAsync(ProblemType.PrefixQuotaReached, await SendAsync("POST /v1/revert?prefix=app/", body));
+        await ProblemAssert.IsAsync(
+            ProblemType.PrefixQuotaReached,
+            await SendAsync("POST /v1/revert?prefix=app/", body)
+        );
 
-        Assert.Equal(last + 1, Parse<RevertResponse>(await DoneAsync("POST /v1/revert?prefix=app/own/", body, Ada)).Revision);
+        Assert.Equal(
+            last + 1,
+            Parse<RevertResponse>(await DoneAsync("POST /v1/revert?prefix=app/own/", body, Ada)).Revision
+        );
     }
 
     [Fact]
@@ -206,15 +252,34 @@ public sealed class ChangeApiTests : IAsyncLifetime
         long many = await PutManyAsync(Enumerable.Range(0, 51).Select(number => $"app/own/{number}"));
 
         await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync($"GET /v1/revert?undo={mixed}", user: Ada));
-        await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync($"GET /v1/revert?undo={mixed}&prefix=wrong-guess", user: Ada));
-        await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync("POST /v1/revert", $$"""{"undo":{{mixed}}}""", Ada));
-        await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, await SendAsync("POST /v1/revert?prefix=none", $$"""{"undo":{{many}}}"""));
-        Assert.Equal(1, Parse<RevertResponse>(await DoneAsync("POST /v1/revert?prefix=app/", $$"""{"undo":{{mixed}}}""", Ada)).Deletes);
+        await ProblemAssert.IsAsync(
+            ProblemType.Forbidden,
+            await SendAsync($"GET /v1/revert?undo={mixed}&prefix=wrong-guess", user: Ada)
+        );
+        await ProblemAssert.IsAsync(
+            ProblemType.Forbidden,
+            await SendAsync("POST /v1/revert", $$"""{"undo":{{mixed}}}""", Ada)
+        );
+        await ProblemAssert.IsAsync(
+            ProblemType.RangeTooLarge,
+            await SendAsync("POST /v1/revert?prefix=none", $$"""{"undo":{{many}}}""")
+        );
+        Assert.Equal(
+            1,
+            Parse<RevertResponse>(
+                await DoneAsync("POST /v1/revert?prefix=app/", $$"""{"undo":{{mixed}}}""", Ada)
+            ).Deletes
+        );
 
         // The retry finds the key changed by its own first attempt.
         for (int attempt = 0; attempt < 2; attempt++)
         {
-            using HttpResponseMessage response = await SendAsync("POST /v1/revert", $$"""{"undo":{{own}}}""", Ada, idempotencyKey: "once");
+            using HttpResponseMessage response = await SendAsync(
+                "POST /v1/revert",
+                $$"""{"undo":{{own}}}""",
+                Ada,
+                idempotencyKey: "once"
+            );
             Assert.Equal(many + 2, Parse<RevertResponse>(await response.Content.ReadAsStringAsync()).Revision);
         }
     }
@@ -229,35 +294,48 @@ public sealed class ChangeApiTests : IAsyncLifetime
 
         using HttpResponseMessage retry = await SendAsync("POST /v1/revert?prefix=app/", body, idempotencyKey: "once");
 
-        Assert.Equal(await first.EnsureSuccessStatusCode().Content.ReadAsStringAsync(), await retry.Content.ReadAsStringAsync());
-        Assert.Contains("The oldest one left", await ProblemAssert.IsAsync(
-            ProblemType.Compacted, await SendAsync("POST /v1/revert?prefix=app/", body, idempotencyKey: "other")));
-        await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await SendAsync("POST /v1/revert?prefix=app/", """{"to":"1s"}""", idempotencyKey: "age"));
+        Assert.Equal(
+            await first.EnsureSuccessStatusCode().Content.ReadAsStringAsync(),
+            await retry.Content.ReadAsStringAsync()
+        );
+        Assert.Contains(
+            "The oldest one left",
+            await ProblemAssert.IsAsync(
+                ProblemType.Compacted,
+                await SendAsync("POST /v1/revert?prefix=app/", body, idempotencyKey: "other")
+            )
+        );
+        await ProblemAssert.IsAsync(
+            ProblemType.InvalidRequest,
+            await SendAsync("POST /v1/revert?prefix=app/", """{"to":"1s"}""", idempotencyKey: "age")
+        );
         Assert.Equal("newer", await DoneAsync("GET /v1/kv/app/k"));
     }
 
     [Fact]
     public async Task Request_Malformed_IsRefused()
     {
-        foreach ((string request, string? body, ProblemType type) in new (string, string?, ProblemType)[]
-        {
-            ("GET /v1/kv/k?at=2026-03-01T12:00:00", null, ProblemType.InvalidParameter),
-            ("GET /v1/kv/k?at=1&revision=1", null, ProblemType.InvalidParameter),
-            ("GET /v1/revision?at=99", null, ProblemType.FutureRevision),
-            ("GET /v1/changes?since=yesterday", null, ProblemType.InvalidParameter),
-            ("GET /v1/changes?cursor=1", null, ProblemType.InvalidParameter),
-            ("GET /v1/diff", null, ProblemType.InvalidParameter),
-            ("GET /v1/diff?from=1&cursor=x", null, ProblemType.InvalidCursor),
-            ("GET /v1/diff?from=1&cursor=2.5", null, ProblemType.InvalidCursor),
-            ("POST /v1/revert", """{"undo":0}""", ProblemType.InvalidRequest),
-            ("POST /v1/revert", """{"undo":9223372036854775807}""", ProblemType.FutureRevision),
-            ("POST /v1/revert?prefix=a", """{"undo":2,"to":"1"}""", ProblemType.InvalidParameter),
-            ("GET /v1/revert?to=1", null, ProblemType.InvalidParameter),
-            ("POST /v1/revert", """{"to":"1"}""", ProblemType.InvalidParameter),
-            ("POST /v1/revert?prefix=a", """{"to":"soon"}""", ProblemType.InvalidRequest),
-            ("POST /v1/revert?prefix=a", """{"to":"2","unchangedSince":1}""", ProblemType.InvalidRequest),
-            ("POST /v1/revert?prefix=a", """{"to":"2","unchangedSince":99}""", ProblemType.FutureRevision),
-        })
+        foreach (
+            (string request, string? body, ProblemType type) in new (string, string?, ProblemType)[]
+            {
+                ("GET /v1/kv/k?at=2026-03-01T12:00:00", null, ProblemType.InvalidParameter),
+                ("GET /v1/kv/k?at=1&revision=1", null, ProblemType.InvalidParameter),
+                ("GET /v1/revision?at=99", null, ProblemType.FutureRevision),
+                ("GET /v1/changes?since=yesterday", null, ProblemType.InvalidParameter),
+                ("GET /v1/changes?cursor=1", null, ProblemType.InvalidParameter),
+                ("GET /v1/diff", null, ProblemType.InvalidParameter),
+                ("GET /v1/diff?from=1&cursor=x", null, ProblemType.InvalidCursor),
+                ("GET /v1/diff?from=1&cursor=2.5", null, ProblemType.InvalidCursor),
+                ("POST /v1/revert", """{"undo":0}""", ProblemType.InvalidRequest),
+                ("POST /v1/revert", """{"undo":9223372036854775807}""", ProblemType.FutureRevision),
+                ("POST /v1/revert?prefix=a", """{"undo":2,"to":"1"}""", ProblemType.InvalidParameter),
+                ("GET /v1/revert?to=1", null, ProblemType.InvalidParameter),
+                ("POST /v1/revert", """{"to":"1"}""", ProblemType.InvalidParameter),
+                ("POST /v1/revert?prefix=a", """{"to":"soon"}""", ProblemType.InvalidRequest),
+                ("POST /v1/revert?prefix=a", """{"to":"2","unchangedSince":1}""", ProblemType.InvalidRequest),
+                ("POST /v1/revert?prefix=a", """{"to":"2","unchangedSince":99}""", ProblemType.FutureRevision),
+            }
+        )
         {
             await ProblemAssert.IsAsync(type, await SendAsync(request, body));
         }
@@ -267,15 +345,23 @@ public sealed class ChangeApiTests : IAsyncLifetime
 
     private static T Parse<T>(string json) => (T)JsonSerializer.Deserialize(json, typeof(T), ApiJson.Default)!;
 
-    private async Task<IEnumerable<string>> KeysAsync() => (await GetAsync<ListResponse>("/v1/kv")).Items!.Select(item => Text(item.Key));
+    private async Task<IEnumerable<string>> KeysAsync() =>
+        (await GetAsync<ListResponse>("/v1/kv")).Items!.Select(item => Text(item.Key));
 
-    private async Task<T> GetAsync<T>(string target, string user = Root) => Parse<T>(await DoneAsync($"GET {target}", user: user));
+    private async Task<T> GetAsync<T>(string target, string user = Root) =>
+        Parse<T>(await DoneAsync($"GET {target}", user: user));
 
     private async Task<long> PutAsync(string key, string value, string user = Root) =>
         Parse<PutKeyResponse>(await DoneAsync($"PUT /v1/kv/{key}", value, user)).Revision;
 
-    private async Task<long> PutManyAsync(IEnumerable<string> keys) => (long)JsonNode.Parse(await DoneAsync("POST /v1/txn",
-        $$"""{"encoding":"utf8","success":[{{string.Join(',', keys.Select(key => $$"""{"put":{"key":"{{key}}","value":"v"} }"""))}}]}"""))!["revision"]!;
+    private async Task<long> PutManyAsync(IEnumerable<string> keys) =>
+        (long)
+            JsonNode.Parse(
+                await DoneAsync(
+                    "POST /v1/txn",
+                    $$"""{"encoding":"utf8","success":[{{string.Join(',', keys.Select(key => $$"""{"put":{"key":"{{key}}","value":"v"} }"""))}}]}"""
+                )
+            )!["revision"]!;
 
     private async Task<string> DoneAsync(string request, string? body = null, string? user = Root)
     {
@@ -285,11 +371,17 @@ public sealed class ChangeApiTests : IAsyncLifetime
         return said;
     }
 
-    private async Task<HttpResponseMessage> SendAsync(string line, string? body = null, string? user = Root, string? idempotencyKey = null)
+    private async Task<HttpResponseMessage> SendAsync(
+        string line,
+        string? body = null,
+        string? user = Root,
+        string? idempotencyKey = null
+    )
     {
         using HttpRequestMessage request = new(new HttpMethod(line.Split(' ')[0]), line.Split(' ')[1]);
-        request.Headers.Authorization =
-            user is null ? null : new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:secret")));
+        request.Headers.Authorization = user is null
+            ? null
+            : new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:secret")));
         request.Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json");
         if (idempotencyKey is not null)
         {

@@ -19,9 +19,27 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal("solo", (string?)cluster["leader"]);
         JsonObject member = Assert.Single(cluster["members"]!.AsArray())!.AsObject();
         Assert.Equal(
-            ["id", "name", "role", "peer", "client", "matchIndex", "appliedIndex", "lag", "healthy", "lastContactMs", "hasLogSpace", "hasMemory", "version"],
-            member.Select(field => field.Key));
-        Assert.Equal(("1", "solo", "voter", true), ((string?)member["id"], (string?)member["name"], (string?)member["role"], (bool)member["healthy"]!));
+            [
+                "id",
+                "name",
+                "role",
+                "peer",
+                "client",
+                "matchIndex",
+                "appliedIndex",
+                "lag",
+                "healthy",
+                "lastContactMs",
+                "hasLogSpace",
+                "hasMemory",
+                "version",
+            ],
+            member.Select(field => field.Key)
+        );
+        Assert.Equal(
+            ("1", "solo", "voter", true),
+            ((string?)member["id"], (string?)member["name"], (string?)member["role"], (bool)member["healthy"]!)
+        );
         Assert.True((long)member["matchIndex"]! >= (long)cluster["commitIndex"]! - (long)member["lag"]!);
     }
 
@@ -40,7 +58,9 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal((200, id), (taken.Status, taken.Headers["RaftStore-Cluster"]));
 
         Task<RawResponse> PutAsync(string cluster) =>
-            node.RawAsync($"PUT /v1/kv/{key} HTTP/1.1\r\nHost: localhost\r\nRaftStore-Cluster: {cluster}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx");
+            node.RawAsync(
+                $"PUT /v1/kv/{key} HTTP/1.1\r\nHost: localhost\r\nRaftStore-Cluster: {cluster}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx"
+            );
     }
 
     [Fact]
@@ -50,8 +70,16 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
 
         JsonObject status = await node.Client.GetAsync("/v1/status").JsonAsync();
 
-        Assert.Equal(("1", "solo", "running", "leader", "solo"),
-            ((string?)status["id"], (string?)status["name"], (string?)status["phase"], (string?)status["role"], (string?)status["leader"]));
+        Assert.Equal(
+            ("1", "solo", "running", "leader", "solo"),
+            (
+                (string?)status["id"],
+                (string?)status["name"],
+                (string?)status["phase"],
+                (string?)status["role"],
+                (string?)status["leader"]
+            )
+        );
         Assert.True((long)status["revision"]! >= revision);
         Assert.True((long)status["appliedIndex"]! >= revision);
         Assert.True((long)status["keys"]! > 0);
@@ -61,7 +89,18 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.False((bool)status["quota"]!["alarm"]!);
         Assert.InRange((long)status["quota"]!["usedBytes"]!, 1, (long)status["quota"]!["limitBytes"]!);
         Assert.InRange((long)status["memory"]!["usedBytes"]!, 1, (long)status["memory"]!["limitBytes"]!);
-        foreach (string name in new[] { "term", "commitIndex", "durableIndex", "firstIndex", "snapshotIndex", "compactedRevision", "uptimeMs" })
+        foreach (
+            string name in new[]
+            {
+                "term",
+                "commitIndex",
+                "durableIndex",
+                "firstIndex",
+                "snapshotIndex",
+                "compactedRevision",
+                "uptimeMs",
+            }
+        )
         {
             Assert.True((long)status[name]! >= 0, name);
         }
@@ -93,8 +132,10 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task MemberAdded_NameTakenAndNobodyThere_SaysThatTheNameIsTaken()
     {
-        using HttpResponseMessage response = await node.Client.PostAsync("/v1/cluster/members",
-            new StringContent("""{"name":"solo","peer":"127.0.0.1:1"}""", new MediaTypeHeaderValue("application/json")));
+        using HttpResponseMessage response = await node.Client.PostAsync(
+            "/v1/cluster/members",
+            new StringContent("""{"name":"solo","peer":"127.0.0.1:1"}""", new MediaTypeHeaderValue("application/json"))
+        );
 
         string detail = await ProblemAssert.IsAsync(ProblemType.MemberConflict, response);
         Assert.StartsWith("The name solo is taken", detail);
@@ -110,7 +151,10 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
 
         // etcd 3.5.30 has these paths and parameters, and manifests use them.
         Assert.Equal("ok\n", await node.Client.GetStringAsync(path + "/serializable_read"));
-        Assert.DoesNotContain("serializable", await node.Client.GetStringAsync(path + "?verbose&exclude=serializable_read&x=1"));
+        Assert.DoesNotContain(
+            "serializable",
+            await node.Client.GetStringAsync(path + "?verbose&exclude=serializable_read&x=1")
+        );
         Assert.Equal(HttpStatusCode.OK, (await node.SendAsync(HttpMethod.Head, path)).StatusCode);
     }
 
@@ -133,12 +177,19 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
         string text = await response.Content.ReadAsStringAsync();
 
         Assert.Equal(PrometheusExporter.MediaType, response.Content.Headers.ContentType?.ToString());
-        Assert.All(text.Split('\n', StringSplitOptions.RemoveEmptyEntries),
-            line => Assert.Matches(@"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z_]+=""[^""]*""(,[a-z_]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$", line));
+        Assert.All(text.Split('\n', StringSplitOptions.RemoveEmptyEntries), line =>
+            Assert.Matches(
+                @"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z_]+=""[^""]*""(,[a-z_]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$",
+                line
+            )
+        );
         Assert.Contains("raftstore_raft_role{role=\"leader\"} 1\n", text);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"PUT\",status=\"200\"\\} [1-9]", text);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"GET\",status=\"404\"\\} [1-9]", text);
-        Assert.Matches("raftstore_http_request_duration_seconds_bucket\\{route=\"key\",method=\"PUT\",le=\"\\+Inf\"\\} [1-9]", text);
+        Assert.Matches(
+            "raftstore_http_request_duration_seconds_bucket\\{route=\"key\",method=\"PUT\",le=\"\\+Inf\"\\} [1-9]",
+            text
+        );
         Assert.Matches("raftstore_raft_proposals_total [1-9]", text);
         Assert.Matches("raftstore_store_revision [1-9]", text);
         Assert.Matches("process_resident_memory_bytes [1-9]", text);

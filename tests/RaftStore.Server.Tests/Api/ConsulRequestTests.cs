@@ -4,7 +4,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-/// <summary>The requests are those of npm's <c>consul</c> 2.0.1 (<c>lib/kv.js</c>, <c>lib/utils.js</c>) and of the <c>consul</c> command 1.7.3.</summary>
+/// <summary>
+/// The requests are those of npm's <c>consul</c> 2.0.1 (<c>lib/kv.js</c>, <c>lib/utils.js</c>) and of the <c>consul</c>
+/// command 1.7.3.
+/// </summary>
 public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
 {
     private const string Page = "docs/from-consul.md";
@@ -20,7 +23,10 @@ public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
         using HttpResponseMessage response = await SendAsync(method, target, ("User-Agent", "papi/1.1.2"));
 
         string text = await response.Content.ReadAsStringAsync();
-        Assert.Equal((HttpStatusCode.BadRequest, "text/plain"), (response.StatusCode, response.Content.Headers.ContentType?.MediaType));
+        Assert.Equal(
+            (HttpStatusCode.BadRequest, "text/plain"),
+            (response.StatusCode, response.Content.Headers.ContentType?.MediaType)
+        );
         Assert.Contains(Page, text);
         Assert.InRange(text.Length, 1, 79);
         await AssertMissingAsync("consul-npm");
@@ -29,7 +35,11 @@ public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Put_WithAConsulToken_IsRefused()
     {
-        using HttpResponseMessage response = await SendAsync("PUT", "/v1/kv/consul-token", ("X-Consul-Token", "secret"));
+        using HttpResponseMessage response = await SendAsync(
+            "PUT",
+            "/v1/kv/consul-token",
+            ("X-Consul-Token", "secret")
+        );
 
         Assert.Contains(Page, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, response));
         await AssertMissingAsync("consul-token");
@@ -80,9 +90,16 @@ public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal(HttpStatusCode.NotFound, response.StatusCode);
     }
 
-    private async Task<HttpResponseMessage> SendAsync(string method, string target, params (string Name, string Value)[] headers)
+    private async Task<HttpResponseMessage> SendAsync(
+        string method,
+        string target,
+        params (string Name, string Value)[] headers
+    )
     {
-        using HttpRequestMessage request = new(new HttpMethod(method), target) { Content = method == "PUT" ? new StringContent("value") : null };
+        using HttpRequestMessage request = new(new HttpMethod(method), target)
+        {
+            Content = method == "PUT" ? new StringContent("value") : null,
+        };
         Array.ForEach(headers, header => request.Headers.Add(header.Name, header.Value));
         return await node.Client.SendAsync(request);
     }

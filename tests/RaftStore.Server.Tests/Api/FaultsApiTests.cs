@@ -10,13 +10,17 @@ namespace RaftStore.Server.Tests.Api;
 public sealed class FaultsApiTests
 {
     private const string Path = "/v1/faults";
-    private const string None = """{"to":[],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}""";
+    private const string None =
+        """{"to":[],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}""";
 
     [Fact]
     public async Task Faults_NotEnabled_Are404WithAdvice()
     {
         await using TestServer server = await TestServer.StartReadyAsync();
-        Assert.Contains("--enable-fault-injection", await ProblemAssert.IsAsync(ProblemType.NotFound, await server.Client.GetAsync(Path)));
+        Assert.Contains(
+            "--enable-fault-injection",
+            await ProblemAssert.IsAsync(ProblemType.NotFound, await server.Client.GetAsync(Path))
+        );
         await ProblemAssert.IsAsync(ProblemType.NotFound, await PostAsync(server, """{"stallLogMs":1}"""));
     }
 
@@ -28,8 +32,10 @@ public sealed class FaultsApiTests
 
         using HttpResponseMessage set = await PostAsync(server, """{"stallLogMs":30,"tickFactor":1.25}""");
         Assert.Equal(HttpStatusCode.OK, set.StatusCode);
-        Assert.Equal(None.Replace("\"stallLogMs\":0,\"tickFactor\":1,", "\"stallLogMs\":30,\"tickFactor\":1.25,"),
-            await set.Content.ReadAsStringAsync());
+        Assert.Equal(
+            None.Replace("\"stallLogMs\":0,\"tickFactor\":1,", "\"stallLogMs\":30,\"tickFactor\":1.25,"),
+            await set.Content.ReadAsStringAsync()
+        );
         Assert.Equal(await set.Content.ReadAsStringAsync(), await server.Client.GetStringAsync(Path));
         Assert.Equal(HttpStatusCode.OK, (await server.Client.PutAsync("/v1/kv/slow", "x")).StatusCode);
 
@@ -41,12 +47,25 @@ public sealed class FaultsApiTests
     [Fact]
     public async Task Faults_ForUnknownMember_AreRefused()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("enable-fault-injection", "true"), ("name", "solo"));
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("enable-fault-injection", "true"),
+            ("name", "solo")
+        );
 
-        Assert.Contains("no member 'n2'",
-            await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync(server, """{"to":["n2"],"drop":true,"stallLogMs":5}""")));
-        Assert.Contains("this node itself",
-            await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync(server, """{"from":["solo"],"drop":true}""")));
+        Assert.Contains(
+            "no member 'n2'",
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidRequest,
+                await PostAsync(server, """{"to":["n2"],"drop":true,"stallLogMs":5}""")
+            )
+        );
+        Assert.Contains(
+            "this node itself",
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidRequest,
+                await PostAsync(server, """{"from":["solo"],"drop":true}""")
+            )
+        );
         await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await server.Client.GetAsync(Path + "?x=1"));
         await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, await server.Client.PutAsync(Path, "x"));
         await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType, await server.Client.PostAsync(Path, "{}"));

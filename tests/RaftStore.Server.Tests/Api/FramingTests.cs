@@ -4,8 +4,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-/// <summary>Requests whose end is ambiguous (RFC 9112 §6 and §11.2), and malformed bodies. They are refused, nothing is written, and the connection
-/// accepts no further request.</summary>
+/// <summary>
+/// Requests whose end is ambiguous (RFC 9112 §6 and §11.2), and malformed bodies. They are refused, nothing is written,
+/// and the connection accepts no further request.
+/// </summary>
 public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
 {
     private const string OneByteChunked = "1\r\nx\r\n0\r\n\r\n";
@@ -40,7 +42,8 @@ public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
     [Theory]
     [InlineData("Transfer-Encoding: chunked", OneByteChunked)]
     [InlineData("X: no length", "")]
-    public Task Length_AmbiguousInHttp10_Is400(string headers, string body) => IsRefusedAsync("HTTP/1.0", headers, body);
+    public Task Length_AmbiguousInHttp10_Is400(string headers, string body) =>
+        IsRefusedAsync("HTTP/1.0", headers, body);
 
     [Theory]
     [InlineData("fffffffff\r\n")]
@@ -62,10 +65,15 @@ public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("1\r\nx\r\n0\r\nX\u00ff: a\r\n\r\n")]
     public async Task Chunk_Malformed_Is400AndNotApplied(string body)
     {
-        ProblemAssert.Is(ProblemType.InvalidRequest, await IsRefusedAsync("HTTP/1.1", "Transfer-Encoding: chunked", body), isWrite: true);
+        ProblemAssert.Is(
+            ProblemType.InvalidRequest,
+            await IsRefusedAsync("HTTP/1.1", "Transfer-Encoding: chunked", body),
+            isWrite: true
+        );
 
         RawResponse json = await node.RawAsync(
-            $"POST /v1/compact HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n{body}");
+            $"POST /v1/compact HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n{body}"
+        );
         ProblemAssert.Is(ProblemType.InvalidRequest, json, isWrite: true);
     }
 
@@ -82,7 +90,9 @@ public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = $"framing/{Guid.NewGuid():N}";
 
-        string response = Encoding.ASCII.GetString(await SendAsync(key, "HTTP/1.1", headers + "\r\nConnection: close", body));
+        string response = Encoding.ASCII.GetString(
+            await SendAsync(key, "HTTP/1.1", headers + "\r\nConnection: close", body)
+        );
 
         Assert.Contains("HTTP/1.1 200 OK", response);
         Assert.Equal("x", await node.Client.GetStringAsync($"/v1/kv/{key}"));
@@ -102,5 +112,8 @@ public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
     }
 
     private Task<byte[]> SendAsync(string key, string version, string headers, string body) =>
-        RawHttp.ExchangeAsync(node.BaseAddress, Encoding.Latin1.GetBytes($"PUT /v1/kv/{key} {version}\r\nHost: localhost\r\n{headers}\r\n\r\n{body}"));
+        RawHttp.ExchangeAsync(
+            node.BaseAddress,
+            Encoding.Latin1.GetBytes($"PUT /v1/kv/{key} {version}\r\nHost: localhost\r\n{headers}\r\n\r\n{body}")
+        );
 }

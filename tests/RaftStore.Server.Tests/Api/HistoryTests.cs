@@ -7,7 +7,9 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-/// <summary>Reads of past revisions, and compaction. They need their own server, because compaction affects everybody.</summary>
+/// <summary>
+/// Reads of past revisions, and compaction. They need their own server, because compaction affects everybody.
+/// </summary>
 public sealed class HistoryTests : IAsyncLifetime
 {
     private static readonly string LongValue = new('v', 1 << 20);
@@ -29,14 +31,26 @@ public sealed class HistoryTests : IAsyncLifetime
         long three = await PutAsync("k", "three");
         await PutAsync("other", "x");
 
-        foreach ((long revision, string? value) in new[] { (one - 1, null), (one, "one"), (two, "two"), (gone, null), (three, "three"),
-            (three + 1, (string?)"three") })
+        foreach (
+            (long revision, string? value) in new[]
+            {
+                (one - 1, null),
+                (one, "one"),
+                (two, "two"),
+                (gone, null),
+                (three, "three"),
+                (three + 1, (string?)"three"),
+            }
+        )
         {
             using HttpResponseMessage response = await Client.GetAsync($"/v1/kv/k?revision={revision}");
             if (value is null)
             {
                 await ProblemAssert.IsAsync(ProblemType.KeyNotFound, response);
-                Assert.Equal(revision == gone, response.Headers.TryGetValues("RaftStore-Deleted-Revision", out IEnumerable<string>? deleted));
+                Assert.Equal(
+                    revision == gone,
+                    response.Headers.TryGetValues("RaftStore-Deleted-Revision", out IEnumerable<string>? deleted)
+                );
                 Assert.Equal(revision == gone ? gone.ToString() : null, deleted?.Single());
                 continue;
             }
@@ -48,9 +62,10 @@ public sealed class HistoryTests : IAsyncLifetime
         using HttpResponseMessage second = await Client.GetAsync($"/v1/kv/k?revision={two}&consistency=stale");
         Assert.Equal($"\"{two}\"", second.Headers.ETag?.Tag);
         Assert.Equal((one, 2L), (Header(second, "RaftStore-Create-Revision"), Header(second, "RaftStore-Version")));
-        using HttpRequestMessage unchanged = new(HttpMethod.Get,
-            $"/v1/kv/k?revision={two}")
-        { Headers = { IfNoneMatch = { new EntityTagHeaderValue($"\"{two}\"") } } };
+        using HttpRequestMessage unchanged = new(HttpMethod.Get, $"/v1/kv/k?revision={two}")
+        {
+            Headers = { IfNoneMatch = { new EntityTagHeaderValue($"\"{two}\"") } },
+        };
         Assert.Equal(HttpStatusCode.NotModified, (await Client.SendAsync(unchanged)).StatusCode);
         using HttpRequestMessage head = new(HttpMethod.Head, $"/v1/kv/k?revision={one}");
         Assert.Equal(3, (await Client.SendAsync(head)).Content.Headers.ContentLength);
@@ -62,9 +77,14 @@ public sealed class HistoryTests : IAsyncLifetime
         long now = await PutAsync("k", "v");
 
         await ProblemAssert.IsAsync(ProblemType.FutureRevision, await Client.GetAsync($"/v1/kv/k?revision={now + 1}"));
-        await ProblemAssert.IsAsync(ProblemType.FutureRevision, await Client.GetAsync($"/v1/kv/k?revision={now + 1}&consistency=stale"));
+        await ProblemAssert.IsAsync(
+            ProblemType.FutureRevision,
+            await Client.GetAsync($"/v1/kv/k?revision={now + 1}&consistency=stale")
+        );
         await ProblemAssert.IsAsync(ProblemType.FutureRevision, await Client.GetAsync($"/v1/kv?revision={now + 1}"));
-        Task<HttpResponseMessage> waiting = Client.GetAsync($"/v1/kv/k?revision={now + 1}&min_revision={now + 1}&consistency=stale");
+        Task<HttpResponseMessage> waiting = Client.GetAsync(
+            $"/v1/kv/k?revision={now + 1}&min_revision={now + 1}&consistency=stale"
+        );
         await PutAsync("k", "later");
         Assert.Equal("later", await (await waiting).Content.ReadAsStringAsync());
     }
@@ -89,15 +109,24 @@ public sealed class HistoryTests : IAsyncLifetime
         JsonObject bare = await JsonAsync($"/v1/kv?prefix=l&encoding=utf8&cursor={cursor}");
         Assert.Equal(["l0", "l1", "l2", "l3", "l4"], [.. Keys(first), .. Keys(second)]);
         Assert.Equal(["l3", "l4"], Keys(bare));
-        Assert.All([.. first["items"]!.AsArray(), .. second["items"]!.AsArray()], item => Assert.Equal("old", (string)item!["value"]!));
+        Assert.All([.. first["items"]!.AsArray(), .. second["items"]!.AsArray()], item =>
+            Assert.Equal("old", (string)item!["value"]!)
+        );
         Assert.Equal((then, then), ((long)first["revision"]!, (long)second["revision"]!));
-        await ProblemAssert.IsAsync(ProblemType.InvalidCursor, await Client.GetAsync($"/v1/kv?prefix=l&revision={then + 1}&cursor={cursor}"));
+        await ProblemAssert.IsAsync(
+            ProblemType.InvalidCursor,
+            await Client.GetAsync($"/v1/kv?prefix=l&revision={then + 1}&cursor={cursor}")
+        );
 
         JsonObject count = await JsonAsync($"/v1/kv?prefix=l&count_only&revision={then}");
         Assert.Equal((then, 5), ((long)count["revision"]!, (int)count["count"]!));
         string stream = await StreamAsync(query);
-        Assert.Equal(["l0", "l1", "l2", "l3", "l4"],
-            stream.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => (string)JsonNode.Parse(line)!["key"]!));
+        Assert.Equal(
+            ["l0", "l1", "l2", "l3", "l4"],
+            stream
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => (string)JsonNode.Parse(line)!["key"]!)
+        );
     }
 
     [Fact]
@@ -115,16 +144,28 @@ public sealed class HistoryTests : IAsyncLifetime
         Assert.Equal(target, (long)(await JsonAsync("/v1/status"))["compactedRevision"]!);
         Assert.Equal("2", await Client.GetStringAsync($"/v1/kv/a?revision={target}"));
         Assert.Equal("3", await Client.GetStringAsync("/v1/kv/a"));
-        foreach (string query in new[] { $"/a?revision={target - 1}", $"?revision={target - 1}", $"?count_only&revision={target - 1}", $"?cursor={cursor}" })
+        foreach (
+            string query in new[]
+            {
+                $"/a?revision={target - 1}",
+                $"?revision={target - 1}",
+                $"?count_only&revision={target - 1}",
+                $"?cursor={cursor}",
+            }
+        )
         {
             await ProblemAssert.IsAsync(ProblemType.Compacted, await Client.GetAsync("/v1/kv" + query));
         }
 
         await ProblemAssert.IsAsync(ProblemType.Compacted, await CompactAsync($$"""{"revision":{{target}}}"""));
-        string future = await ProblemAssert.IsAsync(ProblemType.FutureRevision, await CompactAsync($$"""{"revision":{{last + 1}}}"""));
+        string future = await ProblemAssert.IsAsync(
+            ProblemType.FutureRevision,
+            await CompactAsync($$"""{"revision":{{last + 1}}}""")
+        );
         Assert.Contains($"revision {last}", future);
-        await Eventually.HoldsAsync("what cannot be read any more is dropped while nobody writes",
-            async () => (long)(await JsonAsync("/v1/status"))["bytes"]! == 2 + 2 + 2);
+        await Eventually.HoldsAsync("what cannot be read any more is dropped while nobody writes", async () =>
+            (long)(await JsonAsync("/v1/status"))["bytes"]! == 2 + 2 + 2
+        );
     }
 
     [Fact]
@@ -154,9 +195,14 @@ public sealed class HistoryTests : IAsyncLifetime
     [Fact]
     public async Task Compact_NotJsonOrTooLong_IsRefused()
     {
-        await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType,
-            await Client.PostAsync("/v1/compact", new StringContent("""{"revision":1}""", Encoding.UTF8, "text/plain")));
-        await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await CompactAsync(new string(' ', 70_000) + """{"revision":1}"""));
+        await ProblemAssert.IsAsync(
+            ProblemType.UnsupportedMediaType,
+            await Client.PostAsync("/v1/compact", new StringContent("""{"revision":1}""", Encoding.UTF8, "text/plain"))
+        );
+        await ProblemAssert.IsAsync(
+            ProblemType.InvalidRequest,
+            await CompactAsync(new string(' ', 70_000) + """{"revision":1}""")
+        );
     }
 
     [Fact]
@@ -164,8 +210,14 @@ public sealed class HistoryTests : IAsyncLifetime
     {
         await PutAsync("k", "v");
 
-        Assert.Equal("""{"revision":0,"count":0,"more":false,"items":[]}""", await Client.GetStringAsync("/v1/kv?prefix=k&revision=0"));
-        Assert.Equal("""{"revision":0,"count":0}""", await Client.GetStringAsync("/v1/kv?prefix=k&revision=0&count_only=true"));
+        Assert.Equal(
+            """{"revision":0,"count":0,"more":false,"items":[]}""",
+            await Client.GetStringAsync("/v1/kv?prefix=k&revision=0")
+        );
+        Assert.Equal(
+            """{"revision":0,"count":0}""",
+            await Client.GetStringAsync("/v1/kv?prefix=k&revision=0&count_only=true")
+        );
     }
 
     // Defect: the stream ended after a pause of two seconds.
@@ -195,16 +247,20 @@ public sealed class HistoryTests : IAsyncLifetime
         Assert.Equal(("urn:raftstore:error:compacted", 410), ((string)error["type"]!, (int)error["status"]!));
     }
 
-    private static string[] Keys(JsonObject page) => [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];
+    private static string[] Keys(JsonObject page) =>
+        [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];
 
     private static long Header(HttpResponseMessage response, string name) =>
         long.Parse(response.Headers.GetValues(name).Single());
 
-    private static async Task<long> RevisionOfAsync(HttpResponseMessage response) => (long)(await response.JsonAsync())["revision"]!;
+    private static async Task<long> RevisionOfAsync(HttpResponseMessage response) =>
+        (long)(await response.JsonAsync())["revision"]!;
 
-    private async Task<long> PutAsync(string key, string value) => await RevisionOfAsync(await Client.PutAsync("/v1/kv/" + key, value));
+    private async Task<long> PutAsync(string key, string value) =>
+        await RevisionOfAsync(await Client.PutAsync("/v1/kv/" + key, value));
 
-    private Task<HttpResponseMessage> CompactAsync(string body) => Client.PostAsync("/v1/compact", new StringContent(body, Encoding.UTF8, "application/json"));
+    private Task<HttpResponseMessage> CompactAsync(string body) =>
+        Client.PostAsync("/v1/compact", new StringContent(body, Encoding.UTF8, "application/json"));
 
     private async Task<JsonObject> JsonAsync(string target)
     {
@@ -226,7 +282,10 @@ public sealed class HistoryTests : IAsyncLifetime
         return await Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
     }
 
-    /// <summary>Begins a list that is longer than all buffers between the store and a client, and then deletes and compacts its keys.</summary>
+    /// <summary>
+    /// Begins a list that is longer than all buffers between the store and a client, and then deletes and compacts its
+    /// keys.
+    /// </summary>
     private async Task<HttpResponseMessage> OpenCompactedStreamAsync()
     {
         for (int i = 0; i < 40; i++)

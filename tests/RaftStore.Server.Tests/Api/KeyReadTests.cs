@@ -33,8 +33,21 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
     public async Task Get_AnyResponse_CarriesTheCommonHeaders()
     {
         await node.PutAsync(OneNode.Key(), "x");
-        foreach (string target in new[] { "/v1/kv/" + OneNode.Key(), "/v1/kv/none", "/v1/kv?limit=x", "/v1/kv", "/v1/cluster", "/v1/status", "/livez",
-            "/readyz", "/metrics", "/nowhere" })
+        foreach (
+            string target in new[]
+            {
+                "/v1/kv/" + OneNode.Key(),
+                "/v1/kv/none",
+                "/v1/kv?limit=x",
+                "/v1/kv",
+                "/v1/cluster",
+                "/v1/status",
+                "/livez",
+                "/readyz",
+                "/metrics",
+                "/nowhere",
+            }
+        )
         {
             using HttpResponseMessage response = await node.Client.GetAsync(target);
             Assert.True(long.Parse(response.Header("RaftStore-Revision")) > 0, target);
@@ -92,7 +105,11 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
     {
         await node.PutAsync(OneNode.Key(), "raw");
 
-        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + OneNode.Key(), ("Accept", accept));
+        using HttpResponseMessage response = await node.SendAsync(
+            HttpMethod.Get,
+            "/v1/kv/" + OneNode.Key(),
+            ("Accept", accept)
+        );
 
         Assert.Equal("raw", await response.Content.ReadAsStringAsync());
     }
@@ -105,24 +122,58 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key, Value);
         await node.Client.PutAsync($"/v1/kv/{key}-binary", new ByteArrayContent([0xFF, 0x00]));
 
-        JsonObject plain = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}?encoding=utf8", ("Accept", "application/json")).JsonAsync();
-        JsonObject binary = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}-binary?encoding=utf8", ("Accept", "application/json")).JsonAsync();
+        JsonObject plain = await node.SendAsync(
+                HttpMethod.Get,
+                $"/v1/kv/{key}?encoding=utf8",
+                ("Accept", "application/json")
+            )
+            .JsonAsync();
+        JsonObject binary = await node.SendAsync(
+                HttpMethod.Get,
+                $"/v1/kv/{key}-binary?encoding=utf8",
+                ("Accept", "application/json")
+            )
+            .JsonAsync();
 
-        Assert.Equal((key, Value, "utf8"), ((string?)plain["key"], (string?)plain["value"], (string?)plain["encoding"]));
-        Assert.Equal((Convert.ToBase64String(Encoding.UTF8.GetBytes(key + "-binary")), "/wA=", "base64"),
-            ((string?)binary["key"], (string?)binary["value"], (string?)binary["encoding"]));
+        Assert.Equal(
+            (key, Value, "utf8"),
+            ((string?)plain["key"], (string?)plain["value"], (string?)plain["encoding"])
+        );
+        Assert.Equal(
+            (Convert.ToBase64String(Encoding.UTF8.GetBytes(key + "-binary")), "/wA=", "base64"),
+            ((string?)binary["key"], (string?)binary["value"], (string?)binary["encoding"])
+        );
     }
 
     [Fact]
     public async Task Get_LongValues_AreCompleteInEveryFormat()
     {
         string key = OneNode.Key();
-        string value = string.Concat(Enumerable.Range(0, 9000).Select(number => (number % 7) switch { 0 => "🙂", 1 => "ü", 2 => "\"", 3 => "\n", _ => "a" }));
+        string value = string.Concat(
+            Enumerable
+                .Range(0, 9000)
+                .Select(number =>
+                    (number % 7) switch
+                    {
+                        0 => "🙂",
+                        1 => "ü",
+                        2 => "\"",
+                        3 => "\n",
+                        _ => "a",
+                    }
+                )
+        );
         await node.PutAsync(key, value);
 
         string raw = await node.Client.GetStringAsync("/v1/kv/" + key);
-        JsonObject plain = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}?encoding=utf8", ("Accept", "application/json")).JsonAsync();
-        JsonObject base64 = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}", ("Accept", "application/json")).JsonAsync();
+        JsonObject plain = await node.SendAsync(
+                HttpMethod.Get,
+                $"/v1/kv/{key}?encoding=utf8",
+                ("Accept", "application/json")
+            )
+            .JsonAsync();
+        JsonObject base64 = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}", ("Accept", "application/json"))
+            .JsonAsync();
 
         Assert.Equal(value, raw);
         Assert.Equal(value, (string?)plain["value"]);
@@ -148,10 +199,22 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         string target = "/v1/kv/" + OneNode.Key();
         long revision = await node.PutAsync(OneNode.Key(), "x");
 
-        using HttpResponseMessage same = await node.SendAsync(HttpMethod.Get, target, ("If-None-Match", $"\"{revision}\""));
+        using HttpResponseMessage same = await node.SendAsync(
+            HttpMethod.Get,
+            target,
+            ("If-None-Match", $"\"{revision}\"")
+        );
         using HttpResponseMessage any = await node.SendAsync(HttpMethod.Get, target, ("If-None-Match", "*"));
-        using HttpResponseMessage other = await node.SendAsync(HttpMethod.Get, target, ("If-None-Match", $"\"{revision + 1}\""));
-        using HttpResponseMessage missing = await node.SendAsync(HttpMethod.Get, target + "-none", ("If-None-Match", "*"));
+        using HttpResponseMessage other = await node.SendAsync(
+            HttpMethod.Get,
+            target,
+            ("If-None-Match", $"\"{revision + 1}\"")
+        );
+        using HttpResponseMessage missing = await node.SendAsync(
+            HttpMethod.Get,
+            target + "-none",
+            ("If-None-Match", "*")
+        );
 
         Assert.Equal((HttpStatusCode.NotModified, $"\"{revision}\""), (same.StatusCode, same.Headers.ETag?.ToString()));
         Assert.Empty(await same.Content.ReadAsByteArrayAsync());
@@ -167,7 +230,11 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         long revision = await node.PutAsync(OneNode.Key(), "x");
 
         using HttpResponseMessage same = await node.SendAsync(HttpMethod.Get, target, ("If-Match", $"\"{revision}\""));
-        using HttpResponseMessage other = await node.SendAsync(HttpMethod.Get, target, ("If-Match", $"\"{revision + 1}\""));
+        using HttpResponseMessage other = await node.SendAsync(
+            HttpMethod.Get,
+            target,
+            ("If-Match", $"\"{revision + 1}\"")
+        );
         using HttpResponseMessage missing = await node.SendAsync(HttpMethod.Get, target + "-none", ("If-Match", "*"));
 
         Assert.Equal(HttpStatusCode.OK, same.StatusCode);
@@ -183,7 +250,9 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(OneNode.Key(), "x");
 
         using HttpResponseMessage stale = await node.Client.GetAsync($"/v1/kv/{OneNode.Key()}?consistency=stale");
-        using HttpResponseMessage linearizable = await node.Client.GetAsync($"/v1/kv/{OneNode.Key()}?consistency=linearizable");
+        using HttpResponseMessage linearizable = await node.Client.GetAsync(
+            $"/v1/kv/{OneNode.Key()}?consistency=linearizable"
+        );
 
         Assert.Equal("x", await stale.Content.ReadAsStringAsync());
         Assert.InRange(long.Parse(stale.Header("RaftStore-Staleness-Ms")), 0, 60_000);

@@ -97,7 +97,11 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     {
         foreach (HttpMethod method in new[] { HttpMethod.Put, HttpMethod.Delete })
         {
-            using HttpResponseMessage response = await node.SendAsync(method, "/v1/kv/" + OneNode.Key(), (header, value));
+            using HttpResponseMessage response = await node.SendAsync(
+                method,
+                "/v1/kv/" + OneNode.Key(),
+                (header, value)
+            );
             Assert.Contains(header, await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response));
         }
     }
@@ -106,12 +110,20 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("/v1/increment?key=k")]
     [InlineData("/v1/txn")]
     public async Task Post_WithACondition_Is400(string target) =>
-        await ProblemAssert.IsAsync(ProblemType.InvalidCondition, await node.SendAsync(HttpMethod.Post, target, ("If-Match", "*")));
+        await ProblemAssert.IsAsync(
+            ProblemType.InvalidCondition,
+            await node.SendAsync(HttpMethod.Post, target, ("If-Match", "*"))
+        );
 
     [Fact]
     public async Task Write_BothConditions_Is400()
     {
-        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Put, "/v1/kv/" + OneNode.Key(), ("If-Match", "*"), ("If-None-Match", "*"));
+        using HttpResponseMessage response = await node.SendAsync(
+            HttpMethod.Put,
+            "/v1/kv/" + OneNode.Key(),
+            ("If-Match", "*"),
+            ("If-None-Match", "*")
+        );
 
         await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response);
     }
@@ -123,7 +135,10 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
         Random.Shared.NextBytes(value);
         value[0] = 1;
 
-        using HttpResponseMessage response = await node.Client.PutAsync("/v1/kv/" + OneNode.Key(), new ByteArrayContent(value));
+        using HttpResponseMessage response = await node.Client.PutAsync(
+            "/v1/kv/" + OneNode.Key(),
+            new ByteArrayContent(value)
+        );
 
         Assert.True(response.IsSuccessStatusCode);
         Assert.Equal(value, await node.Client.GetByteArrayAsync("/v1/kv/" + OneNode.Key()));
@@ -135,8 +150,10 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
         string key = OneNode.Key();
         const string Chunks = "5\r\nhello\r\n1\r\n \r\n5;ext=1\r\nworld\r\n0\r\n\r\n";
 
-        RawResponse response = await node.RawAsync($"PUT /v1/kv/{key} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n",
-            Encoding.ASCII.GetBytes(Chunks));
+        RawResponse response = await node.RawAsync(
+            $"PUT /v1/kv/{key} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n",
+            Encoding.ASCII.GetBytes(Chunks)
+        );
 
         Assert.Equal(200, response.Status);
         Assert.Equal("hello world", await node.Client.GetStringAsync("/v1/kv/" + key));
@@ -147,9 +164,10 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     {
         byte[] value = new byte[OneNode.MaxValueBytes];
         new Random(7).NextBytes(value);
-        using HttpRequestMessage request = new(HttpMethod.Put,
-            new Uri(node.BaseAddress, "/v1/kv/" + OneNode.Key()))
-        { Content = new StreamContent(new MemoryStream(value)) };
+        using HttpRequestMessage request = new(HttpMethod.Put, new Uri(node.BaseAddress, "/v1/kv/" + OneNode.Key()))
+        {
+            Content = new StreamContent(new MemoryStream(value)),
+        };
         request.Headers.TransferEncodingChunked = true;
 
         using HttpResponseMessage response = await node.Client.SendAsync(request);
@@ -174,7 +192,8 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = OneNode.Key();
         JsonObject[] responses = await Concurrently.RunAsync(64, async number =>
-            await node.Client.PutAsync($"/v1/kv/{key}/{number}", $"value {number}").JsonAsync());
+            await node.Client.PutAsync($"/v1/kv/{key}/{number}", $"value {number}").JsonAsync()
+        );
 
         Assert.Equal(64, responses.Select(response => (long)response["revision"]!).Distinct().Count());
         for (int number = 0; number < 64; number++)

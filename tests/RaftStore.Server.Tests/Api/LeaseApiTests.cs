@@ -18,21 +18,39 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
         await SendAsync(HttpMethod.Put, $"/v1/kv/{key}?lease={id}", HttpStatusCode.OK);
 
         JsonNode lease = await SendAsync(HttpMethod.Get, $"/v1/leases/{id}?keys=true&encoding=utf8", HttpStatusCode.OK);
-        Assert.Equal((id, "1m", "utf8", key), ((string?)lease["id"], (string?)lease["ttl"], (string?)lease["encoding"], (string?)lease["keys"]![0]));
-        Assert.True(ApiDuration.TryParse((string?)lease["remaining"], out long remainingMs) && remainingMs is > 0 and <= 60_000, $"{lease}");
+        Assert.Equal(
+            (id, "1m", "utf8", key),
+            ((string?)lease["id"], (string?)lease["ttl"], (string?)lease["encoding"], (string?)lease["keys"]![0])
+        );
+        Assert.True(
+            ApiDuration.TryParse((string?)lease["remaining"], out long remainingMs) && remainingMs is > 0 and <= 60_000,
+            $"{lease}"
+        );
         Assert.Equal(id, (string?)(await ItemAsync(key))["lease"]);
-        Assert.Contains(id, (await SendAsync(HttpMethod.Get, "/v1/leases", HttpStatusCode.OK))["leases"]!.AsArray().Select(one => (string?)one!["id"]));
-        Assert.Equal("""{"id":"ID","ttl":"1m"}""".Replace("ID", id),
-            (await SendAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", HttpStatusCode.OK)).ToJsonString());
+        Assert.Contains(
+            id,
+            (await SendAsync(HttpMethod.Get, "/v1/leases", HttpStatusCode.OK))["leases"]!
+                .AsArray()
+                .Select(one => (string?)one!["id"])
+        );
+        Assert.Equal(
+            """{"id":"ID","ttl":"1m"}""".Replace("ID", id),
+            (await SendAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", HttpStatusCode.OK)).ToJsonString()
+        );
 
         Assert.Equal(1, (long)(await SendAsync(HttpMethod.Delete, $"/v1/leases/{id}", HttpStatusCode.OK))["deleted"]!);
 
         Assert.Equal(HttpStatusCode.NotFound, (await node.Client.GetAsync($"/v1/kv/{key}")).StatusCode);
-        foreach ((HttpMethod method, string target) in new[]
-        {
-            (HttpMethod.Get, $"/v1/leases/{id}"), (HttpMethod.Delete, $"/v1/leases/{id}"), (HttpMethod.Post, $"/v1/leases/{id}/keepalive"),
-            (HttpMethod.Put, $"/v1/kv/{key}?lease={id}"), (HttpMethod.Get, "/v1/leases/abc"),
-        })
+        foreach (
+            (HttpMethod method, string target) in new[]
+            {
+                (HttpMethod.Get, $"/v1/leases/{id}"),
+                (HttpMethod.Delete, $"/v1/leases/{id}"),
+                (HttpMethod.Post, $"/v1/leases/{id}/keepalive"),
+                (HttpMethod.Put, $"/v1/kv/{key}?lease={id}"),
+                (HttpMethod.Get, "/v1/leases/abc"),
+            }
+        )
         {
             using HttpRequestMessage request = new(method, target);
             await ProblemAssert.IsAsync(ProblemType.LeaseNotFound, await node.Client.SendAsync(request));
@@ -81,9 +99,15 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
             """;
 
         using StringContent content = new(body, Encoding.UTF8, "application/json");
-        Assert.Contains("\"succeeded\":true", await (await node.Client.PostAsync("/v1/txn", content)).Content.ReadAsStringAsync());
+        Assert.Contains(
+            "\"succeeded\":true",
+            await (await node.Client.PostAsync("/v1/txn", content)).Content.ReadAsStringAsync()
+        );
         using StringContent again = new(body, Encoding.UTF8, "application/json");
-        Assert.Contains("\"succeeded\":false", await (await node.Client.PostAsync("/v1/txn", again)).Content.ReadAsStringAsync());
+        Assert.Contains(
+            "\"succeeded\":false",
+            await (await node.Client.PostAsync("/v1/txn", again)).Content.ReadAsStringAsync()
+        );
 
         Assert.Equal(id, (string?)(await ItemAsync(key))["lease"]);
         Assert.NotEqual(id, (string?)(await ItemAsync(key + "/2"))["lease"]);
@@ -95,18 +119,24 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
         string[] ids = await Concurrently.RunAsync(50, _ => GrantAsync("""{"ttl":"60s"}"""));
 
         JsonNode[] responses = await Task.WhenAll(
-            ids.SelectMany(id => new[] { id, id, id }).Select(id => SendAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", HttpStatusCode.OK)));
+            ids.SelectMany(id => new[] { id, id, id })
+                .Select(id => SendAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", HttpStatusCode.OK))
+        );
 
         Assert.Equal(ids.SelectMany(id => new[] { id, id, id }), responses.Select(response => (string?)response["id"]));
     }
 
     private async Task<JsonNode> ItemAsync(string key)
     {
-        using HttpRequestMessage request = new(HttpMethod.Get, $"/v1/kv/{key}") { Headers = { { "Accept", "application/json" } } };
+        using HttpRequestMessage request = new(HttpMethod.Get, $"/v1/kv/{key}")
+        {
+            Headers = { { "Accept", "application/json" } },
+        };
         return JsonNode.Parse(await (await node.Client.SendAsync(request)).Content.ReadAsStringAsync())!;
     }
 
-    private async Task<string> GrantAsync(string body) => (string)JsonNode.Parse(await (await PostAsync(body)).Content.ReadAsStringAsync())!["id"]!;
+    private async Task<string> GrantAsync(string body) =>
+        (string)JsonNode.Parse(await (await PostAsync(body)).Content.ReadAsStringAsync())!["id"]!;
 
     private async Task<HttpResponseMessage> PostAsync(string body)
     {
@@ -116,7 +146,10 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
 
     private async Task<JsonNode> SendAsync(HttpMethod method, string target, HttpStatusCode expected)
     {
-        using HttpRequestMessage request = new(method, target) { Content = method == HttpMethod.Put ? new StringContent("1") : null };
+        using HttpRequestMessage request = new(method, target)
+        {
+            Content = method == HttpMethod.Put ? new StringContent("1") : null,
+        };
         using HttpResponseMessage response = await node.Client.SendAsync(request);
         string text = await response.Content.ReadAsStringAsync();
         Assert.True(response.StatusCode == expected, text);

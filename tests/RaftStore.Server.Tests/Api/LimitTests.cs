@@ -30,7 +30,10 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Body_OneByteTooLong_Is413AndKeepsTheConnection()
     {
-        using HttpResponseMessage response = await node.Client.PutAsync("/v1/kv/over", new ByteArrayContent(new byte[OneNode.MaxValueBytes + 1]));
+        using HttpResponseMessage response = await node.Client.PutAsync(
+            "/v1/kv/over",
+            new ByteArrayContent(new byte[OneNode.MaxValueBytes + 1])
+        );
 
         Assert.Contains($"{OneNode.MaxValueBytes}", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, response));
         await node.PutAsync("over", "fits");
@@ -41,7 +44,8 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     public async Task Body_ExpectContinue_Is413WithoutSendingIt()
     {
         RawResponse response = await node.RawAsync(
-            $"PUT /v1/kv/expect HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {HundredMebibytes}\r\n\r\n");
+            $"PUT /v1/kv/expect HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {HundredMebibytes}\r\n\r\n"
+        );
 
         ProblemAssert.Is(ProblemType.ValueTooLarge, response, isWrite: true);
     }
@@ -52,7 +56,11 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
         using (TcpClient client = new())
         {
             await client.ConnectAsync(node.BaseAddress.Host, node.BaseAddress.Port);
-            await client.GetStream().WriteAsync("PUT /v1/kv/cut HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\nonly this"u8.ToArray());
+            await client
+                .GetStream()
+                .WriteAsync(
+                    "PUT /v1/kv/cut HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\nonly this"u8.ToArray()
+                );
         }
 
         Assert.Equal(404, (int)(await node.Client.GetAsync("/v1/kv/cut")).StatusCode);
@@ -65,7 +73,9 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("GET", "/v1/kv?prefix=body")]
     public async Task Body_WhereNotAllowed_Is400(string method, string target)
     {
-        RawResponse response = await node.RawAsync($"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{{}}");
+        RawResponse response = await node.RawAsync(
+            $"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{{}}"
+        );
 
         ProblemAssert.Is(ProblemType.InvalidRequest, response, isWrite: method == "DELETE");
     }
@@ -73,9 +83,12 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Headers_TooLong_Are431()
     {
-        RawResponse one = await node.RawAsync($"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: {new string('x', 33 << 10)}\r\n\r\n");
+        RawResponse one = await node.RawAsync(
+            $"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: {new string('x', 33 << 10)}\r\n\r\n"
+        );
         RawResponse many = await node.RawAsync(
-            $"GET /livez HTTP/1.1\r\nHost: localhost\r\n{string.Concat(Enumerable.Range(0, 120).Select(number => $"X{number}: y\r\n"))}\r\n");
+            $"GET /livez HTTP/1.1\r\nHost: localhost\r\n{string.Concat(Enumerable.Range(0, 120).Select(number => $"X{number}: y\r\n"))}\r\n"
+        );
 
         Assert.Equal((431, 0), (one.Status, one.Body.Length));
         Assert.Equal((431, 0), (many.Status, many.Body.Length));
@@ -99,7 +112,9 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("", true)]
     public async Task HostHeader_NotInTheList_IsRefused(string host, bool allowed)
     {
-        RawResponse response = await node.RawAsync($"PUT /v1/kv/host HTTP/1.1\r\nHost: {host}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx");
+        RawResponse response = await node.RawAsync(
+            $"PUT /v1/kv/host HTTP/1.1\r\nHost: {host}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx"
+        );
 
         if (allowed)
         {
@@ -115,7 +130,8 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     public async Task HostHeader_InAProxyHeader_IsIgnored()
     {
         RawResponse evil = await node.RawAsync(
-            "GET /v1/kv HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: localhost\r\nForwarded: host=localhost\r\nConnection: close\r\n\r\n");
+            "GET /v1/kv HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: localhost\r\nForwarded: host=localhost\r\nConnection: close\r\n\r\n"
+        );
 
         ProblemAssert.Is(ProblemType.HostNotAllowed, evil, isWrite: false);
     }
@@ -124,7 +140,14 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     public async Task Host_MissingOrTwice_Is400()
     {
         Assert.Equal(400, (await node.RawAsync("GET /livez HTTP/1.1\r\nConnection: close\r\n\r\n")).Status);
-        Assert.Equal(400, (await node.RawAsync("GET /livez HTTP/1.1\r\nHost: localhost\r\nHost: localhost\r\nConnection: close\r\n\r\n")).Status);
+        Assert.Equal(
+            400,
+            (
+                await node.RawAsync(
+                    "GET /livez HTTP/1.1\r\nHost: localhost\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+                )
+            ).Status
+        );
     }
 
     // A kubelet names the pod's address, Prometheus the service, and HAProxy 2.6 nothing.
@@ -135,12 +158,18 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("GET /health HTTP/1.1\r\nHost: store.test\r\n")]
     [InlineData("GET /metrics HTTP/1.1\r\nHost: store.test\r\n")]
     [InlineData("GET /version HTTP/1.1\r\nHost: store.test\r\n")]
-    public async Task Probe_ByAnyName_IsServed(string head) => Assert.Equal(200, (await node.RawAsync(head + "Connection: close\r\n\r\n")).Status);
+    public async Task Probe_ByAnyName_IsServed(string head) =>
+        Assert.Equal(200, (await node.RawAsync(head + "Connection: close\r\n\r\n")).Status);
 
     // nginx 1.22 speaks HTTP/1.0 to its upstream by default, and then sends no Content-Length for an empty body.
     [Fact]
-    public async Task Post_Http10WithoutALength_HasAnEmptyBody()
-        => Assert.Equal(200, (await node.RawAsync("POST /v3/lease/leases HTTP/1.0\r\nHost: localhost\r\nConnection: close\r\n\r\n")).Status);
+    public async Task Post_Http10WithoutALength_HasAnEmptyBody() =>
+        Assert.Equal(
+            200,
+            (
+                await node.RawAsync("POST /v3/lease/leases HTTP/1.0\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+            ).Status
+        );
 
     [Fact]
     public async Task Garbage_OnThePort_ChangesNothing()
@@ -162,22 +191,32 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Responses_ToAnotherOrigin_AllowNoCors()
     {
-        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Options, "/v1/kv/x", ("Origin", "http://evil.example"),
-            ("Access-Control-Request-Method", "PUT"));
+        using HttpResponseMessage response = await node.SendAsync(
+            HttpMethod.Options,
+            "/v1/kv/x",
+            ("Origin", "http://evil.example"),
+            ("Access-Control-Request-Method", "PUT")
+        );
 
         await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, response);
-        Assert.DoesNotContain(response.Headers, header => header.Key.StartsWith("Access-Control", StringComparison.OrdinalIgnoreCase));
+        Assert.DoesNotContain(response.Headers, header =>
+            header.Key.StartsWith("Access-Control", StringComparison.OrdinalIgnoreCase)
+        );
     }
 
-    private async Task<long> RevisionAsync()
-        => long.Parse((await node.Client.GetAsync("/v1/status")).Header("RaftStore-Revision"));
+    private async Task<long> RevisionAsync() =>
+        long.Parse((await node.Client.GetAsync("/v1/status")).Header("RaftStore-Revision"));
 
     private async Task<RawResponse> SendHugeAsync(string lengthHeader, bool chunked)
     {
         using TcpClient client = new();
         await client.ConnectAsync(node.BaseAddress.Host, node.BaseAddress.Port);
         NetworkStream stream = client.GetStream();
-        await stream.WriteAsync(Encoding.ASCII.GetBytes($"PUT /v1/kv/huge HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{lengthHeader}\r\n"));
+        await stream.WriteAsync(
+            Encoding.ASCII.GetBytes(
+                $"PUT /v1/kv/huge HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{lengthHeader}\r\n"
+            )
+        );
         byte[] piece = new byte[1 << 20];
         for (int sent = 0; sent < HundredMebibytes; sent += piece.Length)
         {

@@ -31,9 +31,15 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         string prefix = await FillAsync(OneNode.Key(), "a", "b", "c", "d");
 
         Assert.Equal(["b", "c"], Ends(await ListAsync($"start={prefix}b&end={prefix}d&encoding=utf8"), prefix));
-        Assert.Equal(["d", "c", "b"], Ends(await ListAsync($"start={prefix}b&end={prefix}e&encoding=utf8&reverse=true"), prefix));
+        Assert.Equal(
+            ["d", "c", "b"],
+            Ends(await ListAsync($"start={prefix}b&end={prefix}e&encoding=utf8&reverse=true"), prefix)
+        );
         Assert.Empty(Keys(await ListAsync($"start={prefix}d&end={prefix}b")));
-        Assert.Equal(["c"], Ends(await ListAsync($"start64={Base64(prefix + "c")}&end64={Base64(prefix + "d")}&encoding=utf8"), prefix));
+        Assert.Equal(
+            ["c"],
+            Ends(await ListAsync($"start64={Base64(prefix + "c")}&end64={Base64(prefix + "d")}&encoding=utf8"), prefix)
+        );
     }
 
     [Fact]
@@ -56,7 +62,10 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
 
         JsonObject item = (await ListAsync($"prefix={prefix}&keys_only&encoding=utf8"))["items"]![0]!.AsObject();
 
-        Assert.Equal(["key", "createRevision", "modRevision", "version", "encoding"], item.Select(member => member.Key));
+        Assert.Equal(
+            ["key", "createRevision", "modRevision", "version", "encoding"],
+            item.Select(member => member.Key)
+        );
     }
 
     [Theory]
@@ -74,7 +83,10 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         JsonObject second = await ListAsync($"{query}&cursor={(string)first["cursor"]!}");
         JsonObject third = await ListAsync($"{query}&cursor={(string)second["cursor"]!}");
 
-        Assert.Equal(reverse ? ends.Reverse() : ends, [.. Ends(first, prefix), .. Ends(second, prefix), .. Ends(third, prefix)]);
+        Assert.Equal(
+            reverse ? ends.Reverse() : ends,
+            [.. Ends(first, prefix), .. Ends(second, prefix), .. Ends(third, prefix)]
+        );
         Assert.Equal((true, true, false), ((bool)first["more"]!, (bool)second["more"]!, (bool)third["more"]!));
         Assert.Equal((3, 3, 1), ((int)first["count"]!, (int)second["count"]!, (int)third["count"]!));
         Assert.Equal((long)first["revision"]!, (long)third["revision"]!);
@@ -88,14 +100,29 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         string damaged = (cursor[0] == 'A' ? 'B' : 'A') + cursor[1..];
 
         Assert.Equal(2, (int)(await ListAsync($"prefix={prefix}&limit=2&encoding=utf8&cursor={cursor}"))["count"]!);
-        foreach (string query in new[] { $"prefix={prefix}x", "", $"prefix={prefix}&reverse", $"prefix={prefix}&keys_only", $"start={prefix}" })
+        foreach (
+            string query in new[]
+            {
+                $"prefix={prefix}x",
+                "",
+                $"prefix={prefix}&reverse",
+                $"prefix={prefix}&keys_only",
+                $"start={prefix}",
+            }
+        )
         {
-            await ProblemAssert.IsAsync(ProblemType.InvalidCursor, await node.Client.GetAsync($"/v1/kv?{query}&cursor={cursor}"));
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidCursor,
+                await node.Client.GetAsync($"/v1/kv?{query}&cursor={cursor}")
+            );
         }
 
         foreach (string bad in new[] { damaged, cursor[..^1], "", "AAAA", "*", new string('A', 9000) })
         {
-            await ProblemAssert.IsAsync(ProblemType.InvalidCursor, await node.Client.GetAsync($"/v1/kv?prefix={prefix}&cursor={bad}"));
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidCursor,
+                await node.Client.GetAsync($"/v1/kv?prefix={prefix}&cursor={bad}")
+            );
         }
     }
 
@@ -107,8 +134,13 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         ulong digest = ListCursor.Digest(Kv.KeyRange.Prefix(bytes), reverse: false, keysOnly: false);
         string cursor = new ListCursor(1_000_000_000, digest, bytes).Encode();
 
-        await ProblemAssert.IsAsync(ProblemType.InvalidCursor, await node.Client.GetAsync($"/v1/kv?prefix={prefix}&cursor={cursor}"));
-        using HttpResponseMessage behind = await node.Client.GetAsync($"/v1/kv?prefix={prefix}&consistency=stale&cursor={cursor}");
+        await ProblemAssert.IsAsync(
+            ProblemType.InvalidCursor,
+            await node.Client.GetAsync($"/v1/kv?prefix={prefix}&cursor={cursor}")
+        );
+        using HttpResponseMessage behind = await node.Client.GetAsync(
+            $"/v1/kv?prefix={prefix}&consistency=stale&cursor={cursor}"
+        );
         await ProblemAssert.IsAsync(ProblemType.NotCaughtUp, behind);
         Assert.Equal("1", behind.Header("Retry-After"));
     }
@@ -139,14 +171,20 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         string[] keys = [.. Enumerable.Range(0, 2500).Select(number => $"{prefix}{number:D4}")];
         await PutManyAsync(keys);
 
-        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get,
-            $"/v1/kv?prefix={prefix}&encoding=utf8&reverse={(reverse ? "true" : "false")}", ("Accept", "application/x-ndjson"));
+        using HttpResponseMessage response = await node.SendAsync(
+            HttpMethod.Get,
+            $"/v1/kv?prefix={prefix}&encoding=utf8&reverse={(reverse ? "true" : "false")}",
+            ("Accept", "application/x-ndjson")
+        );
         string text = await response.Content.ReadAsStringAsync();
 
         Assert.Equal("application/x-ndjson", response.Content.Headers.ContentType?.ToString());
         Assert.EndsWith("\n", text);
-        Assert.Equal(reverse ? keys.Reverse() : keys,
-            text.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => (string?)JsonNode.Parse(line)!["value"]));
+        Assert.Equal(
+            reverse ? keys.Reverse() : keys,
+            text.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => (string?)JsonNode.Parse(line)!["value"])
+        );
     }
 
     [Fact]
@@ -154,10 +192,19 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
     {
         string prefix = await FillAsync(OneNode.Key(), "1", "2", "3");
 
-        using HttpResponseMessage two = await node.SendAsync(HttpMethod.Get, $"/v1/kv?prefix={prefix}&limit=2", ("Accept", "application/x-ndjson"));
-        using HttpResponseMessage none = await node.SendAsync(HttpMethod.Get, $"/v1/kv?prefix={prefix}x", ("Accept", "application/x-ndjson"));
+        using HttpResponseMessage two = await node.SendAsync(
+            HttpMethod.Get,
+            $"/v1/kv?prefix={prefix}&limit=2",
+            ("Accept", "application/x-ndjson")
+        );
+        using HttpResponseMessage none = await node.SendAsync(
+            HttpMethod.Get,
+            $"/v1/kv?prefix={prefix}x",
+            ("Accept", "application/x-ndjson")
+        );
         RawResponse head = await node.RawAsync(
-            $"HEAD /v1/kv?prefix={prefix} HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\nConnection: close\r\n\r\n");
+            $"HEAD /v1/kv?prefix={prefix} HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\nConnection: close\r\n\r\n"
+        );
 
         Assert.Equal(2, (await two.Content.ReadAsStringAsync()).Count(symbol => symbol == '\n'));
         Assert.Equal((HttpStatusCode.OK, ""), (none.StatusCode, await none.Content.ReadAsStringAsync()));
@@ -222,8 +269,14 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
     {
         foreach (HttpMethod method in new[] { HttpMethod.Get, HttpMethod.Delete })
         {
-            await ProblemAssert.IsAsync(ProblemType.InvalidCondition, await node.SendAsync(method, "/v1/kv?prefix=x", ("If-Match", "*")));
-            await ProblemAssert.IsAsync(ProblemType.InvalidCondition, await node.SendAsync(method, "/v1/kv?prefix=x", ("If-None-Match", "*")));
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidCondition,
+                await node.SendAsync(method, "/v1/kv?prefix=x", ("If-Match", "*"))
+            );
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidCondition,
+                await node.SendAsync(method, "/v1/kv?prefix=x", ("If-None-Match", "*"))
+            );
         }
     }
 
@@ -243,7 +296,9 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         foreach (string[] some in keys.Chunk(100))
         {
             using HttpResponseMessage response = await node.Client.PostAsJsonAsync(
-                "/v1/txn", new { encoding = "utf8", success = some.Select(key => new { put = new { key, value = key } }) });
+                "/v1/txn",
+                new { encoding = "utf8", success = some.Select(key => new { put = new { key, value = key } }) }
+            );
             await response.AssertSuccessAsync();
         }
     }
@@ -255,9 +310,11 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         return await response.JsonAsync();
     }
 
-    private static string[] Keys(JsonObject page) => [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];
+    private static string[] Keys(JsonObject page) =>
+        [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];
 
     private static string[] Ends(JsonObject page, string prefix) => [.. Keys(page).Select(key => key[prefix.Length..])];
 
-    private static string Base64(string text) => System.Buffers.Text.Base64Url.EncodeToString(Encoding.UTF8.GetBytes(text));
+    private static string Base64(string text) =>
+        System.Buffers.Text.Base64Url.EncodeToString(Encoding.UTF8.GetBytes(text));
 }

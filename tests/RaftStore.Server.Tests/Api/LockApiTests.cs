@@ -6,8 +6,9 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-/// <summary><c>/v1/locks</c>, and the headers <c>RaftStore-Fence</c>, <c>Idempotency-Key</c> and
-/// <c>RaftStore-Session-Ack</c>.</summary>
+/// <summary>
+/// <c>/v1/locks</c>, and the headers <c>RaftStore-Fence</c>, <c>Idempotency-Key</c> and <c>RaftStore-Session-Ack</c>.
+/// </summary>
 public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
@@ -15,7 +16,10 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     {
         string target = "/v1/locks/" + OneNode.Key() + "/a%20b";
         JsonNode first = await OkAsync(PostAsync(target, """{"ttl":"60s","owner":"one"}"""));
-        Assert.Equal((long)first["token"]!, (long)(await OkAsync(PostAsync(target, """{"owner":"one","wait":"0s"}""")))["token"]!);
+        Assert.Equal(
+            (long)first["token"]!,
+            (long)(await OkAsync(PostAsync(target, """{"owner":"one","wait":"0s"}""")))["token"]!
+        );
 
         Task<HttpResponseMessage> waiting = PostAsync(target, """{"ttl":"60s","wait":"60s","owner":"two"}""");
         await WaitingAsync(target, 1);
@@ -29,10 +33,16 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         JsonNode second = await OkAsync(waiting);
         Assert.True((long)second["token"]! > (long)first["token"]!);
         JsonNode seen = await OkAsync(node.Client.GetAsync(target));
-        Assert.Equal(("two", 0, (long)second["token"]!), ((string?)seen["owner"], (int)seen["waiting"]!, (long)seen["token"]!));
+        Assert.Equal(
+            ("two", 0, (long)second["token"]!),
+            ((string?)seen["owner"], (int)seen["waiting"]!, (long)seen["token"]!)
+        );
         await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={second["token"]}"));
         await ProblemAssert.IsAsync(ProblemType.LockNotHeld, await node.Client.GetAsync(target));
-        await ProblemAssert.IsAsync(ProblemType.LockNotHeld, await node.SendAsync(HttpMethod.Delete, $"{target}?token={second["token"]}"));
+        await ProblemAssert.IsAsync(
+            ProblemType.LockNotHeld,
+            await node.SendAsync(HttpMethod.Delete, $"{target}?token={second["token"]}")
+        );
     }
 
     [Fact]
@@ -104,7 +114,8 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal((long)held["token"]!, (long)(await OkAsync(node.Client.GetAsync(target)))["token"]!);
     }
 
-    // Defect: the claim ended while its lease lived on. The first request did not notice, and waited for a free lock until its time was over.
+    // Defect: the claim ended while its lease lived on. The first request did not notice, and waited for a free lock
+    // until its time was over.
     [Fact]
     public async Task Lock_OtherRequestEndsAClaimWhoseLeaseHasKeys_FirstJoinsAgain()
     {
@@ -113,11 +124,16 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         Task<HttpResponseMessage> first = PostAsync(target, """{"ttl":"9s","wait":"60s","owner":"me"}""");
         await WaitingAsync(target, 1);
         JsonNode leases = await OkAsync(node.Client.GetAsync("/v1/leases"));
-        long lease = leases["leases"]!.AsArray().Where(one => (string?)one!["ttl"] == "9s")
+        long lease = leases["leases"]!
+            .AsArray()
+            .Where(one => (string?)one!["ttl"] == "9s")
             .Max(one => long.Parse((string)one!["id"]!));
         await OkAsync(PutAsync($"{OneNode.Key()}?lease={lease}", "v"));
 
-        await ProblemAssert.IsAsync(ProblemType.LockHeld, await PostAsync(target, """{"ttl":"9s","wait":"10ms","owner":"me"}"""));
+        await ProblemAssert.IsAsync(
+            ProblemType.LockHeld,
+            await PostAsync(target, """{"ttl":"9s","wait":"10ms","owner":"me"}""")
+        );
         await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={before["token"]}"));
 
         await OkAsync(first);
@@ -158,7 +174,10 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         await OkAsync(node.SendAsync(HttpMethod.Delete, $"/v1/locks/{key}?token={held["token"]}"));
 
         await ProblemAssert.IsAsync(ProblemType.FenceFailed, await PutAsync(key, "2", ("RaftStore-Fence", fence)));
-        await ProblemAssert.IsAsync(ProblemType.FenceFailed, await node.SendAsync(HttpMethod.Delete, "/v1/kv/" + key, ("RaftStore-Fence", fence)));
+        await ProblemAssert.IsAsync(
+            ProblemType.FenceFailed,
+            await node.SendAsync(HttpMethod.Delete, "/v1/kv/" + key, ("RaftStore-Fence", fence))
+        );
         Assert.Equal("1", await node.Client.GetStringAsync("/v1/kv/" + key));
     }
 
@@ -170,7 +189,10 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
 
         Assert.Equal(first, (await OkAsync(PutAsync(key, "1", ("Idempotency-Key", key)))).ToJsonString());
         await ProblemAssert.IsAsync(ProblemType.KeyReused, await PutAsync(key, "2", ("Idempotency-Key", key)));
-        await ProblemAssert.IsAsync(ProblemType.KeyReused, await PutAsync(key, "1", ("Idempotency-Key", key), ("If-Match", "*")));
+        await ProblemAssert.IsAsync(
+            ProblemType.KeyReused,
+            await PutAsync(key, "1", ("Idempotency-Key", key), ("If-Match", "*"))
+        );
         Assert.Equal(2, (long)(await OkAsync(PutAsync(key, "1")))["version"]!);
     }
 
@@ -186,9 +208,15 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal(first, (await OkAsync(PutAsync(key, "1", ("Idempotency-Key", id + ".1")))).ToJsonString());
         await OkAsync(PutAsync(key, "2", ("Idempotency-Key", id + ".2"), ("RaftStore-Session-Ack", "1")));
 
-        await ProblemAssert.IsAsync(ProblemType.SessionExpired, await PutAsync(key, "1", ("Idempotency-Key", id + ".1")));
+        await ProblemAssert.IsAsync(
+            ProblemType.SessionExpired,
+            await PutAsync(key, "1", ("Idempotency-Key", id + ".1"))
+        );
         await OkAsync(node.SendAsync(HttpMethod.Delete, "/v1/leases/" + id));
-        await ProblemAssert.IsAsync(ProblemType.SessionExpired, await PutAsync(key, "3", ("Idempotency-Key", id + ".3")));
+        await ProblemAssert.IsAsync(
+            ProblemType.SessionExpired,
+            await PutAsync(key, "3", ("Idempotency-Key", id + ".3"))
+        );
         Assert.Equal("2", await node.Client.GetStringAsync("/v1/kv/" + key));
     }
 
@@ -197,8 +225,13 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("-1")]
     [InlineData("x")]
     public async Task SessionAck_NotBelowTheRequest_Is400SayingWhy(string acknowledged) =>
-        Assert.Contains("must be a sequence number below", await ProblemAssert.IsAsync(ProblemType.InvalidRequest,
-            await PutAsync("x", "1", ("Idempotency-Key", "5.1"), ("RaftStore-Session-Ack", acknowledged))));
+        Assert.Contains(
+            "must be a sequence number below",
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidRequest,
+                await PutAsync("x", "1", ("Idempotency-Key", "5.1"), ("RaftStore-Session-Ack", acknowledged))
+            )
+        );
 
     [Theory]
     [InlineData("PUT", "/v1/kv/x", "RaftStore-Session-Ack", "1", "SESSION.SEQUENCE")]
@@ -207,15 +240,30 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("PUT", "/v1/kv/x", "RaftStore-Fence", "job=0", "NAME=TOKEN")]
     [InlineData("GET", "/v1/kv/x", "Idempotency-Key", "1", "only applies to writes")]
     [InlineData("POST", "/v1/cluster/transfer", "RaftStore-Fence", "job=1", "only applies to writes")]
-    public async Task Header_MalformedOrMisplaced_Is400SayingWhy(string method, string target, string header, string value, string why) =>
-        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await node.SendAsync(new HttpMethod(method), target, (header, value))));
+    public async Task Header_MalformedOrMisplaced_Is400SayingWhy(
+        string method,
+        string target,
+        string header,
+        string value,
+        string why
+    ) =>
+        Assert.Contains(
+            why,
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidRequest,
+                await node.SendAsync(new HttpMethod(method), target, (header, value))
+            )
+        );
 
     [Theory]
     [InlineData("""{"ttl":"10ms"}""", "from 1s")]
     [InlineData("""{"wait":5}""", "'wait'")]
     [InlineData("""{"holder":"me"}""", "'holder'")]
     public async Task Lock_MalformedBody_Is400SayingWhy(string body, string why) =>
-        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync("/v1/locks/x", body)));
+        Assert.Contains(
+            why,
+            await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync("/v1/locks/x", body))
+        );
 
     private static async Task<JsonNode> OkAsync(Task<HttpResponseMessage> pending)
     {
@@ -233,15 +281,25 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     }
 
     private Task WaitingAsync(string target, int count) =>
-        Eventually.HoldsAsync($"{count} wait for the lock", async () => (int)(await OkAsync(node.Client.GetAsync(target)))["waiting"]! == count);
+        Eventually.HoldsAsync($"{count} wait for the lock", async () =>
+            (int)(await OkAsync(node.Client.GetAsync(target)))["waiting"]! == count
+        );
 
-    private async Task<HttpResponseMessage> PostAsync(string target, string body, CancellationToken cancellationToken = default)
+    private async Task<HttpResponseMessage> PostAsync(
+        string target,
+        string body,
+        CancellationToken cancellationToken = default
+    )
     {
         using StringContent content = new(body, Encoding.UTF8, "application/json");
         return await node.Client.PostAsync(target, content, cancellationToken);
     }
 
-    private async Task<HttpResponseMessage> PutAsync(string key, string value, params (string Name, string Value)[] headers)
+    private async Task<HttpResponseMessage> PutAsync(
+        string key,
+        string value,
+        params (string Name, string Value)[] headers
+    )
     {
         using HttpRequestMessage request = new(HttpMethod.Put, "/v1/kv/" + key) { Content = new StringContent(value) };
         foreach ((string name, string text) in headers)

@@ -21,11 +21,17 @@ public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
             Assert.Matches("^[a-z]+([A-Z][a-z]+)+$", (string?)operation["operationId"]);
             Assert.Equal(
                 Placeholder().Matches(path).Select(match => match.Groups[1].Value),
-                (operation["parameters"]?.AsArray() ?? []).Where(one => (string?)one!["in"] == "path").Select(one => (string?)one!["name"]));
+                (operation["parameters"]?.AsArray() ?? [])
+                    .Where(one => (string?)one!["in"] == "path")
+                    .Select(one => (string?)one!["name"])
+            );
             if (endpoint.method != "HEAD")
             {
                 Assert.NotEmpty(operation["responses"]!["200"]!["content"]!.AsObject());
-                Assert.Equal("#/components/schemas/ProblemResponse", SchemaOf(operation["responses"]!["default"], "application/problem+json"));
+                Assert.Equal(
+                    "#/components/schemas/ProblemResponse",
+                    SchemaOf(operation["responses"]!["default"], "application/problem+json")
+                );
             }
         });
     }
@@ -40,7 +46,9 @@ public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal("#/components/schemas/GrantLeaseRequest", SchemaOf(grant["requestBody"], "application/json"));
         Assert.Equal("#/components/schemas/LeaseInfo", SchemaOf(grant["responses"]!["200"], "application/json"));
         Assert.Equal("integer", (string?)schemas["PutKeyResponse"]!["properties"]!["revision"]!["type"]);
-        Assert.All(Reference().Matches(document.ToJsonString()), match => Assert.True(schemas.ContainsKey(match.Groups[1].Value), match.Value));
+        Assert.All(Reference().Matches(document.ToJsonString()), match =>
+            Assert.True(schemas.ContainsKey(match.Groups[1].Value), match.Value)
+        );
     }
 
     [Fact]
@@ -48,10 +56,17 @@ public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
     {
         foreach ((string path, JsonNode? operations) in (await DocumentAsync())["paths"]!.AsObject())
         {
-            foreach (JsonNode? parameter in (operations!["get"]?["parameters"]?.AsArray() ?? []).Where(one => (string?)one!["in"] == "query"))
+            foreach (
+                JsonNode? parameter in (operations!["get"]?["parameters"]?.AsArray() ?? []).Where(one =>
+                    (string?)one!["in"] == "query"
+                )
+            )
             {
                 Uri target = new(node.BaseAddress, $"{Placeholder().Replace(path, "1")}?{parameter!["name"]}=%21");
-                using HttpResponseMessage response = await node.Client.GetAsync(target, HttpCompletionOption.ResponseHeadersRead);
+                using HttpResponseMessage response = await node.Client.GetAsync(
+                    target,
+                    HttpCompletionOption.ResponseHeadersRead
+                );
                 string error = response.IsSuccessStatusCode ? "" : await response.Content.ReadAsStringAsync();
                 Assert.False(error.Contains("is not a parameter"), $"{target}: {error}");
             }
@@ -61,7 +76,8 @@ public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Document_Parameters_StateTheirLimitsAndChoices()
     {
-        Dictionary<string, JsonNode> schemas = (await DocumentAsync())["paths"]!["/v1/kv"]!["get"]!["parameters"]!.AsArray()
+        Dictionary<string, JsonNode> schemas = (await DocumentAsync())["paths"]!["/v1/kv"]!["get"]!["parameters"]!
+            .AsArray()
             .ToDictionary(one => (string)one!["name"]!, one => one!["schema"]!);
 
         Assert.Equal((1, 1000), ((int)schemas["limit"]["minimum"]!, (int)schemas["limit"]["maximum"]!));
@@ -69,7 +85,8 @@ public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Contains("key64", schemas);
     }
 
-    private static string? SchemaOf(JsonNode? body, string mediaType) => (string?)body?["content"]?[mediaType]?["schema"]?["$ref"];
+    private static string? SchemaOf(JsonNode? body, string mediaType) =>
+        (string?)body?["content"]?[mediaType]?["schema"]?["$ref"];
 
     [GeneratedRegex("{(.*?)}")]
     private static partial Regex Placeholder();

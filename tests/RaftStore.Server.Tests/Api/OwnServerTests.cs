@@ -16,15 +16,14 @@ public sealed class OwnServerTests
         await using TestServer server = await TestServer.StartReadyAsync(("rate-limit", "3"));
 
         HttpResponseMessage? limited = null;
-        await Eventually.HoldsAsync(
-            "eight requests at once exceed three a second",
-            async () =>
-            {
-                HttpResponseMessage[] responses = await Task.WhenAll(
-                    Enumerable.Range(0, 8).Select(_ => server.Client.PutAsync("/v1/kv/x", "x")));
-                limited = Array.Find(responses, response => response.StatusCode == HttpStatusCode.TooManyRequests);
-                return limited is not null;
-            });
+        await Eventually.HoldsAsync("eight requests at once exceed three a second", async () =>
+        {
+            HttpResponseMessage[] responses = await Task.WhenAll(
+                Enumerable.Range(0, 8).Select(_ => server.Client.PutAsync("/v1/kv/x", "x"))
+            );
+            limited = Array.Find(responses, response => response.StatusCode == HttpStatusCode.TooManyRequests);
+            return limited is not null;
+        });
 
         await ProblemAssert.IsAsync(ProblemType.RateLimited, limited!);
         Assert.Equal("1", limited!.Header("Retry-After"));
@@ -63,7 +62,11 @@ public sealed class OwnServerTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("allowed-hosts", "*"));
 
-        RawResponse response = await RawHttp.SendAsync(server.BaseAddress, "GET /livez HTTP/1.1\r\nHost: anything.example\r\nConnection: close\r\n\r\n", []);
+        RawResponse response = await RawHttp.SendAsync(
+            server.BaseAddress,
+            "GET /livez HTTP/1.1\r\nHost: anything.example\r\nConnection: close\r\n\r\n",
+            []
+        );
 
         Assert.Equal(200, response.Status);
     }
@@ -73,8 +76,16 @@ public sealed class OwnServerTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("advertise", "http://told.example:80"));
 
-        RawResponse told = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: told.example\r\nConnection: close\r\n\r\n", []);
-        RawResponse other = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n\r\n", []);
+        RawResponse told = await RawHttp.SendAsync(
+            server.BaseAddress,
+            "GET /v1/kv HTTP/1.1\r\nHost: told.example\r\nConnection: close\r\n\r\n",
+            []
+        );
+        RawResponse other = await RawHttp.SendAsync(
+            server.BaseAddress,
+            "GET /v1/kv HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n\r\n",
+            []
+        );
 
         Assert.Equal(200, told.Status);
         ProblemAssert.Is(ProblemType.HostNotAllowed, other, isWrite: false);
@@ -99,29 +110,36 @@ public sealed class OwnServerTests
     {
         // The test checks the server's own TCP_USER_TIMEOUT, and then shortens it.
         await using TestServer server = TestServer.StartWith(web => TestServer.ChangeListenSocket(web, socket =>
-        {
-            byte[] timeoutMs = new byte[sizeof(int)];
-            socket.GetRawSocketOption((int)ProtocolType.Tcp, optionName: 18, timeoutMs);
-            Assert.Equal(20_000, BitConverter.ToInt32(timeoutMs));
-            ClientSocketOptions.SetStallTimeout(socket, TimeSpan.FromSeconds(3));
-        }));
+            {
+                byte[] timeoutMs = new byte[sizeof(int)];
+                socket.GetRawSocketOption((int)ProtocolType.Tcp, optionName: 18, timeoutMs);
+                Assert.Equal(20_000, BitConverter.ToInt32(timeoutMs));
+                ClientSocketOptions.SetStallTimeout(socket, TimeSpan.FromSeconds(3));
+            }));
         await server.BecomesReadyAsync();
         for (int i = 0; i < 20; i++)
         {
-            using HttpResponseMessage put = await server.Client.PutAsync($"/v1/kv/{i}", new ByteArrayContent(new byte[1 << 20]));
+            using HttpResponseMessage put = await server.Client.PutAsync(
+                $"/v1/kv/{i}",
+                new ByteArrayContent(new byte[1 << 20])
+            );
             Assert.True(put.IsSuccessStatusCode);
         }
 
         using TcpClient client = new();
         await client.ConnectAsync(server.BaseAddress.Host, server.BaseAddress.Port);
-        await client.GetStream().WriteAsync("GET /v1/kv HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n\r\n"u8.ToArray());
+        await client
+            .GetStream()
+            .WriteAsync("GET /v1/kv HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n\r\n"u8.ToArray());
 
         byte[] head = new byte[12];
         await client.GetStream().ReadExactlyAsync(head);
         Assert.Equal("HTTP/1.1 200", Encoding.ASCII.GetString(head));
 
         // The one that remains is the request for the metrics.
-        await Eventually.HoldsAsync("the list is dropped", () => server.HasMetricAsync("raftstore_http_requests_in_flight 1"));
+        await Eventually.HoldsAsync("the list is dropped", () =>
+            server.HasMetricAsync("raftstore_http_requests_in_flight 1")
+        );
     }
 
     private static async Task<bool> IsClosedAsync(TcpClient client)

@@ -78,8 +78,19 @@ public sealed class ParameterTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("DELETE", "/v1/locks/x?token=0", "'token' is missing")]
     [InlineData("GET", "/v1/status?at=1&at=1", "given once")]
     [InlineData("GET", "/v1/auth/users?If-Match=1", "'If-Match'")]
-    public async Task Parameter_UnknownMalformedOrContradicting_Is400NamingIt(string method, string target, string named) =>
-        Assert.Contains(named, ProblemAssert.Is(ProblemType.InvalidParameter, await node.RawTargetAsync(method, target), isWrite: method != "GET"));
+    public async Task Parameter_UnknownMalformedOrContradicting_Is400NamingIt(
+        string method,
+        string target,
+        string named
+    ) =>
+        Assert.Contains(
+            named,
+            ProblemAssert.Is(
+                ProblemType.InvalidParameter,
+                await node.RawTargetAsync(method, target),
+                isWrite: method != "GET"
+            )
+        );
 
     [Theory]
     [InlineData("POST", "/v1/kv/x", "GET, HEAD, PUT, DELETE")]
@@ -105,7 +116,11 @@ public sealed class ParameterTests(OneNode node) : IClassFixture<OneNode>
     [InlineData(long.MinValue)]
     [InlineData(long.MaxValue)]
     public async Task Lease_AnyNumberButZero_IsAnId(long id) =>
-        ProblemAssert.Is(ProblemType.LeaseNotFound, await node.RawTargetAsync("PUT", $"/v1/kv/x?lease={id}"), isWrite: true);
+        ProblemAssert.Is(
+            ProblemType.LeaseNotFound,
+            await node.RawTargetAsync("PUT", $"/v1/kv/x?lease={id}"),
+            isWrite: true
+        );
 
     [Fact]
     public void Values_OfAPutOrGet_AreCheckedAndReadWithoutAllocating()
@@ -117,7 +132,10 @@ public sealed class ParameterTests(OneNode node) : IClassFixture<OneNode>
         for (int round = 0; round < 2; round++)
         {
             long before = GC.GetAllocatedBytesForCurrentThread();
-            bool isRead = KeyQuery.CheckValues(target) is null && KeyQuery.ConstraintsOf(target).MinRevision == 7 && Parameters.Lease.Of(target) == -1;
+            bool isRead =
+                KeyQuery.CheckValues(target) is null
+                && KeyQuery.ConstraintsOf(target).MinRevision == 7
+                && Parameters.Lease.Of(target) == -1;
             allocated = GC.GetAllocatedBytesForCurrentThread() - before;
             Assert.True(isRead);
         }

@@ -21,7 +21,10 @@ public sealed class QuotaApiTests
             await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 5000));
         }
 
-        await ProblemAssert.IsAsync(ProblemType.QuotaReached, await SendAsync(server, "PUT /v1/kv/a/1", new string('v', 5000)));
+        await ProblemAssert.IsAsync(
+            ProblemType.QuotaReached,
+            await SendAsync(server, "PUT /v1/kv/a/1", new string('v', 5000))
+        );
         Assert.Contains("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"));
     }
 
@@ -34,7 +37,10 @@ public sealed class QuotaApiTests
         await OkAsync(server, "PUT /v1/kv/a/small", new string('v', 10_000));
         await OkAsync(server, "DELETE /v1/kv?prefix=a/");
 
-        await ProblemAssert.IsAsync(ProblemType.QuotaReached, await SendAsync(server, "POST /v1/revert?prefix=a/", """{"to":"3"}"""));
+        await ProblemAssert.IsAsync(
+            ProblemType.QuotaReached,
+            await SendAsync(server, "POST /v1/revert?prefix=a/", """{"to":"3"}""")
+        );
 
         await OkAsync(server, "POST /v1/revert?prefix=a/small", """{"to":"3"}""");
     }
@@ -44,12 +50,24 @@ public sealed class QuotaApiTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         await OkAsync(server, "PUT /v1/kv/a/1", "1234567");
-        Assert.Equal("""{"usedBytes":10,"usedKeys":1,"maxBytes":12,"prefix":"a/"}""", await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":12}"""));
+        Assert.Equal(
+            """{"usedBytes":10,"usedKeys":1,"maxBytes":12,"prefix":"a/"}""",
+            await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":12}""")
+        );
 
         using HttpResponseMessage refused = await SendAsync(server, "PUT /v1/kv/a/2");
-        Assert.Contains("'a/', which uses 10 of 12 bytes.", await ProblemAssert.IsAsync(ProblemType.PrefixQuotaReached, refused));
+        Assert.Contains(
+            "'a/', which uses 10 of 12 bytes.",
+            await ProblemAssert.IsAsync(ProblemType.PrefixQuotaReached, refused)
+        );
         Assert.Equal(TimeSpan.FromSeconds(30), refused.Headers.RetryAfter?.Delta);
-        foreach ((string request, string body) in new[] { ("POST /v3/kv/put", """{"key":"YS8y"}"""), ("POST /v3/lock/lock", """{"name":"YQ=="}""") })
+        foreach (
+            (string request, string body) in new[]
+            {
+                ("POST /v3/kv/put", """{"key":"YS8y"}"""),
+                ("POST /v3/lock/lock", """{"name":"YQ=="}"""),
+            }
+        )
         {
             using HttpResponseMessage response = await SendAsync(server, request, body);
             JsonNode error = await response.JsonAsync();
@@ -65,10 +83,24 @@ public sealed class QuotaApiTests
         await OkAsync(server, "PUT /v1/kv/a/2");
         await ProblemAssert.IsAsync(ProblemType.QuotaNotFound, await SendAsync(server, "DELETE /v1/quotas?prefix=a/"));
         await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await SendAsync(server, "DELETE /v1/quotas"));
-        await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await SendAsync(server, "DELETE /v1/quotas?prefix=" + new string('a', 257)));
-        foreach (string body in new[] { "{}", """{"maxBytes":-1}""", """{"maxKeys":9223372036854775807}""", """{"maxBytes":"1"}""" })
+        await ProblemAssert.IsAsync(
+            ProblemType.InvalidParameter,
+            await SendAsync(server, "DELETE /v1/quotas?prefix=" + new string('a', 257))
+        );
+        foreach (
+            string body in new[]
+            {
+                "{}",
+                """{"maxBytes":-1}""",
+                """{"maxKeys":9223372036854775807}""",
+                """{"maxBytes":"1"}""",
+            }
+        )
         {
-            await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await SendAsync(server, "PUT /v1/quotas?prefix=a/", body));
+            await ProblemAssert.IsAsync(
+                ProblemType.InvalidRequest,
+                await SendAsync(server, "PUT /v1/quotas?prefix=a/", body)
+            );
         }
     }
 
@@ -83,21 +115,27 @@ public sealed class QuotaApiTests
 
         await OkAsync(server, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await OkAsync(server, "PUT /v1/auth/roles/a", """{"permissions":[{"prefix":"t/a/","access":"readwrite"}]}""");
-        string token = (string)JsonNode.Parse(await OkAsync(server, "POST /v1/auth/tokens", """{"name":"a","roles":["a"]}"""))!["token"]!;
+        string token = (string)
+            JsonNode.Parse(await OkAsync(server, "POST /v1/auth/tokens", """{"name":"a","roles":["a"]}"""))!["token"]!;
         await OkAsync(server, "POST /v1/auth/enable");
         server.Client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", token);
 
         JsonArray quotas = JsonNode.Parse(await server.Client.GetStringAsync("/v1/quotas"))!["quotas"]!.AsArray();
 
-        Assert.Equal([("t/a/", null), (null, "dC9hL_8")], quotas.Select(quota => ((string?)quota!["prefix"], (string?)quota["prefix64"])));
+        Assert.Equal(
+            [("t/a/", null), (null, "dC9hL_8")],
+            quotas.Select(quota => ((string?)quota!["prefix"], (string?)quota["prefix64"]))
+        );
         await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync(server, "DELETE /v1/quotas?prefix=t/a/"));
     }
 
     private static Task<HttpResponseMessage> SendAsync(TestServer server, string request, string body = "") =>
-        server.Client.SendAsync(new HttpRequestMessage(new HttpMethod(request.Split(' ')[0]), request.Split(' ')[1])
-        {
-            Content = new StringContent(body, Encoding.UTF8, "application/json"),
-        });
+        server.Client.SendAsync(
+            new HttpRequestMessage(new HttpMethod(request.Split(' ')[0]), request.Split(' ')[1])
+            {
+                Content = new StringContent(body, Encoding.UTF8, "application/json"),
+            }
+        );
 
     private static async Task<string> OkAsync(TestServer server, string request, string body = "")
     {

@@ -27,7 +27,10 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
     public async Task Key_InThePath_IsDecodedExactlyOnce(string encoded, string key)
     {
         RawResponse put = await node.RawTargetAsync("PUT", "/v1/kv/" + encoded, body: key.Length.ToString());
-        RawResponse byBase64 = await node.RawTargetAsync("GET", "/v1/kv?key64=" + Base64Url.EncodeToString(Encoding.UTF8.GetBytes(key)));
+        RawResponse byBase64 = await node.RawTargetAsync(
+            "GET",
+            "/v1/kv?key64=" + Base64Url.EncodeToString(Encoding.UTF8.GetBytes(key))
+        );
         RawResponse byPath = await node.RawTargetAsync("GET", "/v1/kv/" + encoded);
 
         Assert.Equal(200, put.Status);
@@ -53,7 +56,10 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
             string encoded = $"byte-%{value:X2}";
             byte[] key = [.. "byte-"u8, (byte)value];
             await node.RawTargetAsync("PUT", "/v1/kv/" + encoded, $"{value}");
-            Assert.Equal($"{value}", (await node.RawTargetAsync("GET", "/v1/kv?key64=" + Base64Url.EncodeToString(key))).Text);
+            Assert.Equal(
+                $"{value}",
+                (await node.RawTargetAsync("GET", "/v1/kv?key64=" + Base64Url.EncodeToString(key))).Text
+            );
         }
     }
 
@@ -89,7 +95,11 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
     {
         foreach (string method in new[] { "GET", "PUT", "DELETE" })
         {
-            ProblemAssert.Is(ProblemType.InvalidKey, await node.RawTargetAsync(method, target), isWrite: method != "GET");
+            ProblemAssert.Is(
+                ProblemType.InvalidKey,
+                await node.RawTargetAsync(method, target),
+                isWrite: method != "GET"
+            );
         }
     }
 
@@ -125,7 +135,11 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
     {
         foreach (string method in new[] { "GET", "PUT", "DELETE" })
         {
-            ProblemAssert.Is(ProblemType.InvalidKey, await node.RawTargetAsync(method, target), isWrite: method != "GET");
+            ProblemAssert.Is(
+                ProblemType.InvalidKey,
+                await node.RawTargetAsync(method, target),
+                isWrite: method != "GET"
+            );
         }
     }
 
@@ -139,7 +153,10 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
     {
         Assert.Equal(200, (await node.RawTargetAsync("PUT", "/v1/kv?key64=" + text, "padded")).Status);
 
-        Assert.Equal("padded", (await node.RawTargetAsync("GET", "/v1/kv?key64=" + text.Replace("=", "").Split('%')[0])).Text);
+        Assert.Equal(
+            "padded",
+            (await node.RawTargetAsync("GET", "/v1/kv?key64=" + text.Replace("=", "").Split('%')[0])).Text
+        );
     }
 
     [Fact]
@@ -147,7 +164,12 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
     {
         string base64 = Base64Url.EncodeToString(Enumerable.Repeat((byte)0xC3, 10_000).ToArray());
 
-        Assert.Equal(200, (await node.RawTargetAsync("PUT", "/v1/kv/" + string.Concat(Enumerable.Repeat("%C3", 10_000)), "long")).Status);
+        Assert.Equal(
+            200,
+            (
+                await node.RawTargetAsync("PUT", "/v1/kv/" + string.Concat(Enumerable.Repeat("%C3", 10_000)), "long")
+            ).Status
+        );
         Assert.Equal("long", (await node.RawTargetAsync("GET", "/v1/kv?key64=" + base64)).Text);
     }
 
@@ -171,8 +193,11 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync("absolute", "form");
 
         RawResponse response = await node.RawAsync(
-            "GET http://localhost/v1/kv/absolute?consistency=stale HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-        RawResponse bare = await node.RawAsync("GET http://localhost HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+            "GET http://localhost/v1/kv/absolute?consistency=stale HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+        );
+        RawResponse bare = await node.RawAsync(
+            "GET http://localhost HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+        );
 
         Assert.Equal((200, "form"), (response.Status, response.Text));
         Assert.Equal(404, bare.Status);
@@ -181,7 +206,10 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Target_OtherForms_Are404()
     {
-        Assert.Equal(404, (await node.RawAsync("OPTIONS * HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")).Status);
+        Assert.Equal(
+            404,
+            (await node.RawAsync("OPTIONS * HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")).Status
+        );
         Assert.Equal(404, (await node.RawTargetAsync("GET", "//")).Status);
         Assert.Equal(404, (await node.RawTargetAsync("GET", "/v1/%6bv/x")).Status);
         Assert.Equal(404, (await node.RawTargetAsync("GET", "/V1/KV/x")).Status);

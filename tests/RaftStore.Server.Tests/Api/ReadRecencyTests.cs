@@ -16,7 +16,9 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
         string key = OneNode.Key() + consistency;
         long revision = await node.PutAsync(key, "x");
 
-        using HttpResponseMessage response = await node.Client.GetAsync($"/v1/kv/{key}?consistency={consistency}&min_revision={revision}");
+        using HttpResponseMessage response = await node.Client.GetAsync(
+            $"/v1/kv/{key}?consistency={consistency}&min_revision={revision}"
+        );
 
         Assert.Equal("x", await response.Content.ReadAsStringAsync());
         Assert.True(RevisionOf(response) >= revision);
@@ -30,7 +32,9 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = OneNode.Key();
         long revision = await node.PutAsync(key, "before");
-        Task<HttpResponseMessage> read = node.Client.GetAsync(string.Format(CultureInfo.InvariantCulture, form, key, revision + 3));
+        Task<HttpResponseMessage> read = node.Client.GetAsync(
+            string.Format(CultureInfo.InvariantCulture, form, key, revision + 3)
+        );
         long written = revision;
         for (int i = 0; i < 3 || !read.IsCompleted; i++)
         {
@@ -46,7 +50,10 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Get_MinRevisionNeverReached_Is504AtTheTimeout()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("name", "patient"), ("request-timeout", "300ms"));
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("name", "patient"),
+            ("request-timeout", "300ms")
+        );
         foreach (string consistency in new[] { "linearizable", "stale" })
         {
             // On a busy machine, the time may run out at an earlier step, with another error.
@@ -66,8 +73,14 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = OneNode.Key();
         long revision = await node.PutAsync(key, "before");
-        Task<HttpResponseMessage>[] reads = [.. Enumerable.Range(0, 100)
-            .Select(number => node.Client.GetAsync($"/v1/kv/{key}?consistency=stale&min_revision={revision + 1 + (number % 5)}"))];
+        Task<HttpResponseMessage>[] reads =
+        [
+            .. Enumerable
+                .Range(0, 100)
+                .Select(number =>
+                    node.Client.GetAsync($"/v1/kv/{key}?consistency=stale&min_revision={revision + 1 + (number % 5)}")
+                ),
+        ];
         for (int i = 0; i < 5 || !reads.All(read => read.IsCompleted); i++)
         {
             await node.PutAsync(key, $"{i}");
@@ -86,7 +99,9 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
     {
         await node.PutAsync(OneNode.Key(), "x");
 
-        using HttpResponseMessage response = await node.Client.GetAsync($"/v1/kv/{OneNode.Key()}?consistency=stale&max_staleness=1h");
+        using HttpResponseMessage response = await node.Client.GetAsync(
+            $"/v1/kv/{OneNode.Key()}?consistency=stale&max_staleness=1h"
+        );
 
         Assert.Equal("x", await response.Content.ReadAsStringAsync());
     }
@@ -97,13 +112,29 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
         string target = "/v1/kv/" + OneNode.Key();
         long revision = await node.PutAsync(OneNode.Key(), "x");
 
-        using HttpResponseMessage head = await node.SendAsync(HttpMethod.Head, target, ("If-None-Match", $"\"{revision}\""));
-        using HttpResponseMessage json = await node.SendAsync(HttpMethod.Get, target, ("If-None-Match", $"\"{revision}\""), ("Accept", "application/json"));
-        using HttpResponseMessage stale = await node.SendAsync(HttpMethod.Get, target + "?consistency=stale", ("If-None-Match", $"\"{revision}\""));
+        using HttpResponseMessage head = await node.SendAsync(
+            HttpMethod.Head,
+            target,
+            ("If-None-Match", $"\"{revision}\"")
+        );
+        using HttpResponseMessage json = await node.SendAsync(
+            HttpMethod.Get,
+            target,
+            ("If-None-Match", $"\"{revision}\""),
+            ("Accept", "application/json")
+        );
+        using HttpResponseMessage stale = await node.SendAsync(
+            HttpMethod.Get,
+            target + "?consistency=stale",
+            ("If-None-Match", $"\"{revision}\"")
+        );
 
         foreach (HttpResponseMessage response in new[] { head, json, stale })
         {
-            Assert.Equal((HttpStatusCode.NotModified, $"\"{revision}\""), (response.StatusCode, response.Headers.ETag?.ToString()));
+            Assert.Equal(
+                (HttpStatusCode.NotModified, $"\"{revision}\""),
+                (response.StatusCode, response.Headers.ETag?.ToString())
+            );
             Assert.True(RevisionOf(response) >= revision);
             Assert.Empty(await response.Content.ReadAsByteArrayAsync());
         }
@@ -116,11 +147,14 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("\"x\"")]
     public async Task Get_IfNoneMatchMalformed_Is400(string tag)
     {
-        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + OneNode.Key(), ("If-None-Match", tag));
+        using HttpResponseMessage response = await node.SendAsync(
+            HttpMethod.Get,
+            "/v1/kv/" + OneNode.Key(),
+            ("If-None-Match", tag)
+        );
 
         await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response);
     }
 
-    private static long RevisionOf(HttpResponseMessage response)
-        => long.Parse(response.Header("RaftStore-Revision"));
+    private static long RevisionOf(HttpResponseMessage response) => long.Parse(response.Header("RaftStore-Revision"));
 }

@@ -10,12 +10,27 @@ public sealed class SettingsRefusalTests(OneNode node) : IClassFixture<OneNode>
     private const string Path = "/v1/cluster/settings";
 
     [Theory]
-    [InlineData("""{"keyBytesMax":8,"quotaBytes":16383}""", "'quotaBytes' must be a number of bytes from 16384 to 1125899906842624")]
-    [InlineData("""{"keyBytesMax":8,"valueBytesMax":16777217}""", "'valueBytesMax' must be a number of bytes from 1 to 16777216")]
-    [InlineData("""{"keyBytesMax":8,"historyPercent":91}""", "'historyPercent' must be a whole number from 0 to 90, in percent")]
-    [InlineData("""{"keyBytesMax":8,"requestCostMax":1.5}""", "'requestCostMax' must be a whole number from 1 to 1000000000")]
+    [InlineData(
+        """{"keyBytesMax":8,"quotaBytes":16383}""",
+        "'quotaBytes' must be a number of bytes from 16384 to 1125899906842624"
+    )]
+    [InlineData(
+        """{"keyBytesMax":8,"valueBytesMax":16777217}""",
+        "'valueBytesMax' must be a number of bytes from 1 to 16777216"
+    )]
+    [InlineData(
+        """{"keyBytesMax":8,"historyPercent":91}""",
+        "'historyPercent' must be a whole number from 0 to 90, in percent"
+    )]
+    [InlineData(
+        """{"keyBytesMax":8,"requestCostMax":1.5}""",
+        "'requestCostMax' must be a whole number from 1 to 1000000000"
+    )]
     [InlineData("""{"keyBytesMax":8,"historyAge":60}""", "'historyAge' must be a duration from \"0ms\" to \"8760h\"")]
-    [InlineData("""{"keyBytesMax":8,"historyAge":"8761h"}""", "'historyAge' must be a duration from \"0ms\" to \"8760h\"")]
+    [InlineData(
+        """{"keyBytesMax":8,"historyAge":"8761h"}""",
+        "'historyAge' must be a duration from \"0ms\" to \"8760h\""
+    )]
     [InlineData("""{"keyBytesMax":8,"quotaBytes":"1GiB"}""", "'quotaBytes' must be")]
     [InlineData("""{"keyBytesMax":8,"quotaBytes":null}""", "'quotaBytes' must be")]
     [InlineData("""{"keyBytesMax":8,"keyBytesMax":9}""", "'keyBytesMax' appears twice")]
@@ -40,7 +55,11 @@ public sealed class SettingsRefusalTests(OneNode node) : IClassFixture<OneNode>
 
     [Fact]
     public async Task Patch_BodyTooLong_IsRefused() =>
-        await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PatchAsync("{\"keyBytesMax\":8" + new string(' ', 70_000) + "}"));
+        await ProblemAssert.IsAsync(
+            ProblemType.InvalidRequest,
+            await PatchAsync("{\"keyBytesMax\":8" + new string(' ', 70_000) + "}")
+        );
 
-    private Task<HttpResponseMessage> PatchAsync(string body) => node.Client.PatchAsync(Path, new StringContent(body, Encoding.UTF8, "application/json"));
+    private Task<HttpResponseMessage> PatchAsync(string body) =>
+        node.Client.PatchAsync(Path, new StringContent(body, Encoding.UTF8, "application/json"));
 }

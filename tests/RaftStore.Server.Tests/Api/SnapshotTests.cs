@@ -44,11 +44,17 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
         BackupFile snapshot = BackupFile.Check(files, _path);
         KvView view = BackupFile.Load(files, _path).Current;
         Assert.Equal((revision, revision), (snapshot.Facts.Revision, view.Revision));
-        Assert.Equal((view.KeyCount, view.StoredBytes, view.Hash), (snapshot.Facts.Keys, snapshot.Facts.StoredBytes, snapshot.Facts.StateHash));
+        Assert.Equal(
+            (view.KeyCount, view.StoredBytes, view.Hash),
+            (snapshot.Facts.Keys, snapshot.Facts.StoredBytes, snapshot.Facts.StateHash)
+        );
         Assert.Equal("solo", Assert.Single(snapshot.Metadata.Configuration.Voters).Name);
         Assert.True(view.TryGet(Encoding.UTF8.GetBytes(key), revision, out KvItem item));
         Assert.Equal(written.GetValueOrDefault(item.ModRevision, "before"), Encoding.UTF8.GetString(item.Value.Span));
-        Assert.Equal($"attachment; filename=\"{snapshot.Cluster}-{revision}.snap\"", response.Content.Headers.ContentDisposition?.ToString());
+        Assert.Equal(
+            $"attachment; filename=\"{snapshot.Cluster}-{revision}.snap\"",
+            response.Content.Headers.ContentDisposition?.ToString()
+        );
     }
 
     [Theory]
@@ -84,13 +90,11 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
             Assert.Equal("1", third.Header("Retry-After"));
         }
 
-        await Eventually.HoldsAsync(
-            "a cut connection frees its place",
-            async () =>
-            {
-                using HttpResponseMessage again = await server.Client.GetAsync("/v1/snapshot");
-                return again.IsSuccessStatusCode && (await again.Content.ReadAsByteArrayAsync()).Length > 40 * value.Length;
-            });
+        await Eventually.HoldsAsync("a cut connection frees its place", async () =>
+        {
+            using HttpResponseMessage again = await server.Client.GetAsync("/v1/snapshot");
+            return again.IsSuccessStatusCode && (await again.Content.ReadAsByteArrayAsync()).Length > 40 * value.Length;
+        });
     }
 
     /// <summary>Starts a snapshot whose reader stops after the headers.</summary>

@@ -38,8 +38,9 @@ public sealed class ThreeNodesTests
 
     private static async Task SaysThatItIsFormingAsync(TestServer server)
     {
-        await Eventually.HoldsAsync("the status names who is missing",
-            async () => ((string?)(await JsonAsync(server, "/v1/status"))["detail"])!.Contains("n2"));
+        await Eventually.HoldsAsync("the status names who is missing", async () =>
+            ((string?)(await JsonAsync(server, "/v1/status"))["detail"])!.Contains("n2")
+        );
         JsonObject status = await JsonAsync(server, "/v1/status");
         Assert.Equal(("n1", "forming"), ((string?)status["name"], (string?)status["phase"]));
         using HttpResponseMessage read = await server.Client.GetAsync("/v1/kv/x");
@@ -50,13 +51,20 @@ public sealed class ThreeNodesTests
         await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.GetAsync("/v1/cluster"));
         using HttpResponseMessage ready = await server.Client.GetAsync("/readyz?verbose");
         Assert.Equal(503, (int)ready.StatusCode);
-        Assert.StartsWith("[+]data_corruption ok\n[-]serializable_read failed: ", await ready.Content.ReadAsStringAsync());
+        Assert.StartsWith(
+            "[+]data_corruption ok\n[-]serializable_read failed: ",
+            await ready.Content.ReadAsStringAsync()
+        );
         await ProblemAssert.IsAsync(ProblemType.NotReady, await server.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await server.Client.GetStringAsync("/livez"));
-        Assert.Contains("{check=\"serializable_read\",impact=\"out-of-service\"} 1\n", await server.Client.GetStringAsync("/metrics"));
+        Assert.Contains(
+            "{check=\"serializable_read\",impact=\"out-of-service\"} 1\n",
+            await server.Client.GetStringAsync("/metrics")
+        );
     }
 
-    // A slow machine may send any renewal through the log, and may leave any query without a response. So each must succeed only once.
+    // A slow machine may send any renewal through the log, and may leave any query without a response. So each must
+    // succeed only once.
     private static async Task RenewsInMemoryThroughEveryNodeAsync(TestServer[] all)
     {
         using StringContent grant = new("""{"ttl":"1h","id":"7"}""", null, "application/json");
@@ -67,19 +75,27 @@ public sealed class ThreeNodesTests
             {
                 long before = (long)(await JsonAsync(server, "/v1/status"))["appliedIndex"]!;
                 using HttpResponseMessage renewed = await server.Client.PostAsync("/v1/leases/7/keepalive", null);
-                return renewed.IsSuccessStatusCode && (long)(await JsonAsync(server, "/v1/status"))["appliedIndex"]! == before;
+                return renewed.IsSuccessStatusCode
+                    && (long)(await JsonAsync(server, "/v1/status"))["appliedIndex"]! == before;
             });
         }
 
         foreach (TestServer server in all)
         {
-            await Eventually.HoldsAsync(
-                "the remaining time falls",
-                async () => ApiDuration.TryParse((string?)(await JsonAsync(server, "/v1/leases"))["leases"]?[0]!["remaining"], out long ms) && ms < 3_600_000);
+            await Eventually.HoldsAsync("the remaining time falls", async () =>
+                ApiDuration.TryParse(
+                    (string?)(await JsonAsync(server, "/v1/leases"))["leases"]?[0]!["remaining"],
+                    out long ms
+                )
+                && ms < 3_600_000
+            );
         }
 
         (await all[0].Client.DeleteAsync("/v1/leases/7")).EnsureSuccessStatusCode();
-        await ProblemAssert.IsAsync(ProblemType.LeaseNotFound, await all[1].Client.PostAsync("/v1/leases/7/keepalive", null));
+        await ProblemAssert.IsAsync(
+            ProblemType.LeaseNotFound,
+            await all[1].Client.PostAsync("/v1/leases/7/keepalive", null)
+        );
     }
 
     private static async Task ServesFromEveryNodeAsync(TestServer[] all)
@@ -93,14 +109,19 @@ public sealed class ThreeNodesTests
             {
                 Assert.Equal(value, await reader.Client.GetStringAsync("/v1/kv/shared"));
                 string revision = put.Header("RaftStore-Revision");
-                Assert.Equal(value, await reader.Client.GetStringAsync($"/v1/kv/shared?consistency=stale&min_revision={revision}"));
+                Assert.Equal(
+                    value,
+                    await reader.Client.GetStringAsync($"/v1/kv/shared?consistency=stale&min_revision={revision}")
+                );
             }
         }
 
         JsonObject[] clusters = await Task.WhenAll(all.Select(server => JsonAsync(server, "/v1/cluster")));
         Assert.All(clusters, cluster => Assert.Equal((string?)clusters[0]["leader"], (string?)cluster["leader"]));
         Assert.Equal(["n1", "n2", "n3"], clusters[0]["members"]!.AsArray().Select(member => (string?)member!["name"]));
-        Assert.All(clusters[0]["members"]!.AsArray(), member => Assert.StartsWith("http://127.0.0.1:", (string?)member!["client"]));
+        Assert.All(clusters[0]["members"]!.AsArray(), member =>
+            Assert.StartsWith("http://127.0.0.1:", (string?)member!["client"])
+        );
     }
 
     private static async Task TransactsFromEveryNodeAsync(TestServer[] all)
@@ -112,12 +133,17 @@ public sealed class ThreeNodesTests
         foreach ((TestServer server, int count) in all.Select((server, index) => (server, index + 1)))
         {
             using HttpResponseMessage response = await server.Client.PostAsync(
-                "/v1/txn?explain=true", new StringContent(Body, Encoding.UTF8, "application/json"));
+                "/v1/txn?explain=true",
+                new StringContent(Body, Encoding.UTF8, "application/json")
+            );
             Assert.Equal(HttpStatusCode.OK, response.StatusCode);
             JsonObject json = await response.JsonAsync();
             JsonNode responses = json["responses"]!;
             JsonNode read = count <= 2 ? responses[1]!["txn"]!["responses"]![0]! : responses[0]!;
-            Assert.Equal((count <= 2, Math.Min(count, 2)), ((bool)json["succeeded"]!, (int)read["get"]!["items"]![0]!["version"]!));
+            Assert.Equal(
+                (count <= 2, Math.Min(count, 2)),
+                ((bool)json["succeeded"]!, (int)read["get"]!["items"]![0]!["version"]!)
+            );
             Assert.Equal(count <= 2 ? null : 2, (int?)json["explain"]?["saw"]!["version"]);
         }
     }
@@ -134,24 +160,37 @@ public sealed class ThreeNodesTests
         using HttpResponseMessage list = await follower.Client.GetAsync("/v1/kv?prefix=s&redirect");
 
         Assert.Equal(HttpStatusCode.TemporaryRedirect, redirect.StatusCode);
-        Assert.Equal($"http://127.0.0.1:{_clientPorts[leaderIndex]}{Target}", redirect.Headers.Location?.OriginalString);
+        Assert.Equal(
+            $"http://127.0.0.1:{_clientPorts[leaderIndex]}{Target}",
+            redirect.Headers.Location?.OriginalString
+        );
         Assert.Equal("not-applied", (string?)(await redirect.JsonAsync())["outcome"]);
         Assert.Equal(leader, redirect.Header("RaftStore-Leader"));
-        Assert.Equal((HttpStatusCode.TemporaryRedirect, HttpStatusCode.TemporaryRedirect), (read.StatusCode, list.StatusCode));
+        Assert.Equal(
+            (HttpStatusCode.TemporaryRedirect, HttpStatusCode.TemporaryRedirect),
+            (read.StatusCode, list.StatusCode)
+        );
         using HttpResponseMessage lease = await follower.Client.PostAsync("/v1/leases?redirect=true", "{}");
         using HttpResponseMessage watch = await follower.Client.GetAsync("/v1/watch?prefix=s&redirect");
-        Assert.Equal((HttpStatusCode.TemporaryRedirect, HttpStatusCode.TemporaryRedirect), (lease.StatusCode, watch.StatusCode));
+        Assert.Equal(
+            (HttpStatusCode.TemporaryRedirect, HttpStatusCode.TemporaryRedirect),
+            (lease.StatusCode, watch.StatusCode)
+        );
         using HttpResponseMessage followed = await follower.Client.PutAsync(redirect.Headers.Location, "x");
         Assert.Equal(HttpStatusCode.OK, followed.StatusCode);
     }
 
     private static async Task KeepsToStaleReadsAsync(TestServer last)
     {
-        await Eventually.HoldsAsync("the node notices that nobody leads", async () => (await JsonAsync(last, "/v1/status"))["leader"] is null);
+        await Eventually.HoldsAsync("the node notices that nobody leads", async () =>
+            (await JsonAsync(last, "/v1/status"))["leader"] is null
+        );
 
         using HttpResponseMessage stale = await last.Client.GetAsync("/v1/kv/shared?consistency=stale");
         using HttpResponseMessage list = await last.Client.GetAsync("/v1/kv?consistency=stale&prefix=shared");
-        using HttpResponseMessage tooStale = await last.Client.GetAsync("/v1/kv/shared?consistency=stale&max_staleness=0ms");
+        using HttpResponseMessage tooStale = await last.Client.GetAsync(
+            "/v1/kv/shared?consistency=stale&max_staleness=0ms"
+        );
         using HttpResponseMessage read = await last.Client.GetAsync("/v1/kv/shared");
         using HttpResponseMessage write = await last.Client.PutAsync("/v1/kv/shared", "lost");
 
@@ -162,9 +201,15 @@ public sealed class ThreeNodesTests
         Assert.Equal("1", tooStale.Header("Retry-After"));
         Assert.True(long.Parse(tooStale.Header("RaftStore-Staleness-Ms")) > 0);
         Assert.Equal(1, (int)(await list.JsonAsync())["count"]!);
-        await ProblemAssert.IsAsync(read.StatusCode == HttpStatusCode.GatewayTimeout ? ProblemType.Timeout : ProblemType.NoLeader, read);
+        await ProblemAssert.IsAsync(
+            read.StatusCode == HttpStatusCode.GatewayTimeout ? ProblemType.Timeout : ProblemType.NoLeader,
+            read
+        );
         Assert.Contains(write.StatusCode, new[] { HttpStatusCode.ServiceUnavailable, HttpStatusCode.GatewayTimeout });
-        Assert.Equal(write.StatusCode == HttpStatusCode.GatewayTimeout ? "unknown" : "not-applied", (string?)(await write.JsonAsync())["outcome"]);
+        Assert.Equal(
+            write.StatusCode == HttpStatusCode.GatewayTimeout ? "unknown" : "not-applied",
+            (string?)(await write.JsonAsync())["outcome"]
+        );
         await ProblemAssert.IsAsync(ProblemType.NotReady, await last.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await last.Client.GetStringAsync("/livez"));
         JsonObject cluster = await JsonAsync(last, "/v1/cluster");
@@ -172,14 +217,17 @@ public sealed class ThreeNodesTests
         Assert.Equal(3, cluster["members"]!.AsArray().Count);
     }
 
-    private TestServer Start(int index) => TestServer.Start(
-        ("name", _names[index]),
-        ("listen", $"http://127.0.0.1:{_clientPorts[index]}"),
-        ("peer-listen", $"127.0.0.1:{_peerPorts[index]}"),
-        ("cluster", string.Join(',', _names.Select((name, other) => $"{name}=127.0.0.1:{_peerPorts[other]}"))),
-        ("heartbeat-interval", "50ms"),
-        ("election-timeout-min", "500ms"),
-        ("request-timeout", "3s"));
+    private TestServer Start(int index) =>
+        TestServer.Start(
+            ("name", _names[index]),
+            ("listen", $"http://127.0.0.1:{_clientPorts[index]}"),
+            ("peer-listen", $"127.0.0.1:{_peerPorts[index]}"),
+            ("cluster", string.Join(',', _names.Select((name, other) => $"{name}=127.0.0.1:{_peerPorts[other]}"))),
+            ("heartbeat-interval", "50ms"),
+            ("election-timeout-min", "500ms"),
+            ("request-timeout", "3s")
+        );
 
-    private static async Task<JsonObject> JsonAsync(TestServer server, string target) => await server.Client.GetAsync(target).JsonAsync();
+    private static async Task<JsonObject> JsonAsync(TestServer server, string target) =>
+        await server.Client.GetAsync(target).JsonAsync();
 }

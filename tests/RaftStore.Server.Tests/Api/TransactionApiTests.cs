@@ -16,23 +16,33 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         string key = OneNode.Key();
         long before = await node.PutAsync(key + "/a", "old");
 
-        JsonObject response = await TransactAsync($$$"""
+        JsonObject response = await TransactAsync(
+            $$$"""
             {"encoding":"utf8","success":[
               {"put":{"key":"{{{key}}}/b","value":"1"}},
               {"put":{"key":"{{{key}}}/a","value":"2","prev":true}},
               {"get":{"prefix":"{{{key}}}/"}},
               {"get":{"start":"{{{key}}}/a","end":"{{{key}}}/z","limit":1}},
               {"delete":{"key":"{{{key}}}/missing"}}]}
-            """);
+            """
+        );
 
         Assert.Equal((true, before + 1), ((bool)response["succeeded"]!, (long)response["revision"]!));
         JsonArray responses = response["responses"]!.AsArray();
         Assert.Equal("""{"put":{"version":1}}""", responses[0]!.ToJsonString());
-        Assert.Equal((2, "old"), ((int)responses[1]!["put"]!["version"]!, (string?)responses[1]!["put"]!["prev"]!["value"]));
+        Assert.Equal(
+            (2, "old"),
+            ((int)responses[1]!["put"]!["version"]!, (string?)responses[1]!["put"]!["prev"]!["value"])
+        );
         Assert.Equal(["2", "1"], ValuesOf(responses[2]!["get"]!["items"]!));
-        Assert.All(responses[2]!["get"]!["items"]!.AsArray(), item => Assert.Equal(before + 1, (long)item!["modRevision"]!));
+        Assert.All(responses[2]!["get"]!["items"]!.AsArray(), item =>
+            Assert.Equal(before + 1, (long)item!["modRevision"]!)
+        );
         Assert.Null(responses[2]!["get"]!["more"]);
-        Assert.Equal((1, true), (responses[3]!["get"]!["items"]!.AsArray().Count, (bool)responses[3]!["get"]!["more"]!));
+        Assert.Equal(
+            (1, true),
+            (responses[3]!["get"]!["items"]!.AsArray().Count, (bool)responses[3]!["get"]!["more"]!)
+        );
         Assert.Equal("""{"delete":{"deleted":0}}""", responses[4]!.ToJsonString());
         Assert.Equal("1", await node.Client.GetStringAsync($"/v1/kv/{key}/b"));
     }
@@ -50,8 +60,11 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         string key = OneNode.Key();
         await node.PutAsync($"{key}/0", new string('v', valueBytes));
         await node.PutAsync($"{key}/1?ttl=1h", "leased");
-        IEnumerable<string> keys = Enumerable.Range(0, count).Select(i => Convert.ToBase64String(Encoding.UTF8.GetBytes($"{key}/{i % 3}")) + damage);
-        string body = $$$"""{"success":[{{{string.Join(',', keys.Select(one => "{\"get\":{\"key\":\"" + one + "\"}}"))}}}]}""";
+        IEnumerable<string> keys = Enumerable
+            .Range(0, count)
+            .Select(i => Convert.ToBase64String(Encoding.UTF8.GetBytes($"{key}/{i % 3}")) + damage);
+        string body =
+            $$$"""{"success":[{{{string.Join(',', keys.Select(one => "{\"get\":{\"key\":\"" + one + "\"}}"))}}}]}""";
 
         // White space after the document keeps a request off the fast path.
         Assert.Equal(await SendAsync(body + " "), await SendAsync(body));
@@ -60,7 +73,10 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         {
             using StringContent content = new(json, Encoding.UTF8, "application/json");
             using HttpResponseMessage response = await node.Client.PostAsync("/v1/txn", content);
-            return (response.StatusCode, Regex.Replace(await response.Content.ReadAsStringAsync(), "\"revision\":[0-9]+", ""));
+            return (
+                response.StatusCode,
+                Regex.Replace(await response.Content.ReadAsStringAsync(), "\"revision\":[0-9]+", "")
+            );
         }
     }
 
@@ -83,10 +99,12 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
 
         foreach ((string compare, bool holds) in cases)
         {
-            JsonObject response = await TransactAsync($$$"""
+            JsonObject response = await TransactAsync(
+                $$$"""
                 {"encoding":"utf8","compare":[{"key":"{{{key}}}",{{{compare}}}}],
                  "success":[{"put":{"key":"{{{key}}}/branch","value":"success"}}],"failure":[{"put":{"key":"{{{key}}}/branch","value":"failure"}}]}
-                """);
+                """
+            );
 
             Assert.True(holds == (bool)response["succeeded"]!, compare);
             Assert.Equal(holds ? "success" : "failure", await node.Client.GetStringAsync($"/v1/kv/{key}/branch"));
@@ -103,10 +121,23 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key + "/a", "1");
         await node.PutAsync(key + "/b", "2");
 
-        Assert.Equal(holds, (bool)(await TransactAsync($$$"""{"encoding":"utf8","compare":[{"prefix":"{{{key}}}/",{{{compare}}}}]}"""))["succeeded"]!);
-        Assert.True((bool)(await TransactAsync($$$"""
-            {"encoding":"utf8","compare":[{"start":"{{{key}}}/x","end":"{{{key}}}/y","target":"exists","op":"=","value":false}]}
-            """))["succeeded"]!);
+        Assert.Equal(
+            holds,
+            (bool)
+                (await TransactAsync($$$"""{"encoding":"utf8","compare":[{"prefix":"{{{key}}}/",{{{compare}}}}]}"""))[
+                    "succeeded"
+                ]!
+        );
+        Assert.True(
+            (bool)
+                (
+                    await TransactAsync(
+                        $$$"""
+                        {"encoding":"utf8","compare":[{"start":"{{{key}}}/x","end":"{{{key}}}/y","target":"exists","op":"=","value":false}]}
+                        """
+                    )
+                )["succeeded"]!
+        );
     }
 
     [Fact]
@@ -115,10 +146,12 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         string key = OneNode.Key();
         string isMissing = $$$"""{"key":"{{{key}}}","target":"exists","op":"=","value":false}""";
 
-        JsonObject response = await TransactAsync($$$"""
+        JsonObject response = await TransactAsync(
+            $$$"""
             {"encoding":"utf8","success":[{"put":{"key":"{{{key}}}","value":"1"}},
               {"txn":{"compare":[{{{isMissing}}}],"success":[{"put":{"key":"{{{key}}}/in","value":"2"}}],"failure":[{"get":{"key":"{{{key}}}"}}]}}]}
-            """);
+            """
+        );
 
         JsonNode nested = response["responses"]![1]!["txn"]!;
         Assert.Equal((true, (long)response["revision"]!), ((bool)nested["succeeded"]!, (long)nested["revision"]!));
@@ -140,7 +173,10 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         JsonObject missing = await TransactAsync(body.Replace($"\"{key}\"", $"\"{key}/missing\""), "?explain");
 
         Assert.False((bool)explained["succeeded"]!);
-        Assert.Equal((1, "here"), ((int)explained["explain"]!["compare"]!, (string?)explained["explain"]!["saw"]!["value"]));
+        Assert.Equal(
+            (1, "here"),
+            ((int)explained["explain"]!["compare"]!, (string?)explained["explain"]!["saw"]!["value"])
+        );
         Assert.Equal("""{"compare":0,"saw":null}""", missing["explain"]!.ToJsonString());
         Assert.Null((await TransactAsync(body))["explain"]);
         await IsRefusedAsync(ProblemType.InvalidParameter, "'explain'", "{}", "?explain=maybe");
@@ -156,10 +192,12 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
             await node.PutAsync(key + end, end);
         }
 
-        JsonObject response = await TransactAsync($$$"""
+        JsonObject response = await TransactAsync(
+            $$$"""
             {"encoding":"utf8","success":[{"delete":{"key":"{{{key}}}x","prev":true}},{"delete":{"start":"{{{key}}}1","end":"{{{key}}}3","prev":true}},
               {"delete":{"prefix":"{{{key}}}none","prev":true}}]}
-            """);
+            """
+        );
 
         JsonNode[] deletes = [.. response["responses"]!.AsArray().Select(part => part!["delete"]!)];
         Assert.Equal([1, 2, 0], deletes.Select(delete => (int)delete["deleted"]!));
@@ -172,8 +210,12 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = Convert.ToBase64String([.. Encoding.UTF8.GetBytes(OneNode.Key()), 0, 0xFF]);
 
-        JsonObject response = await TransactAsync($$$"""{"success":[{"put":{"key":"{{{key}}}","value":"/wA="}},{"get":{"key":"{{{key}}}"}}]}""");
-        JsonObject plain = await TransactAsync($$$"""{"encoding":"utf8","success":[{"get":{"prefix":"{{{OneNode.Key()}}}"}}]}""");
+        JsonObject response = await TransactAsync(
+            $$$"""{"success":[{"put":{"key":"{{{key}}}","value":"/wA="}},{"get":{"key":"{{{key}}}"}}]}"""
+        );
+        JsonObject plain = await TransactAsync(
+            $$$"""{"encoding":"utf8","success":[{"get":{"prefix":"{{{OneNode.Key()}}}"}}]}"""
+        );
 
         JsonNode item = response["responses"]![1]!["get"]!["items"]![0]!;
         Assert.Equal((key, "/wA=", null), ((string?)item["key"], (string?)item["value"], (string?)item["encoding"]));
@@ -189,9 +231,11 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
 
         for (int i = 0; i < 100; i++)
         {
-            JsonObject response = await TransactAsync($$$"""
+            JsonObject response = await TransactAsync(
+                $$$"""
                 {"encoding":"utf8","compare":[{"key":"{{{key}}}","target":"exists","op":"=","value":true}],"success":[{"get":{"key":"{{{key}}}"}}]}
-                """);
+                """
+            );
 
             Assert.Equal((true, revision), ((bool)response["succeeded"]!, (long)response["revision"]!));
             Assert.Equal(["1"], ValuesOf(response["responses"]![0]!["get"]!["items"]!));
@@ -220,31 +264,50 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("""{"success":[{"get":{"key":"YQ==","prefix":"YQ=="}}]}""", "exactly one of 'key', 'prefix'")]
     [InlineData("""{"success":[{"get":{"key":"YQ==","limit":0}}]}""", "'limit' must be from 1 to 2147483647")]
     [InlineData("""{"success":[{"delete":{"prefix":""}}]}""", "at least one bound")]
-    [InlineData("""{"compare":[{"key":"YQ==","target":"version","op":"="}]}""", "'value' is missing. Each item of 'compare' needs target, op, value")]
+    [InlineData(
+        """{"compare":[{"key":"YQ==","target":"version","op":"="}]}""",
+        "'value' is missing. Each item of 'compare' needs target, op, value"
+    )]
     [InlineData("""{"compare":[{"key":"YQ==","target":"age","op":"=","value":1}]}""", "'target' must be one of")]
     [InlineData("""{"compare":[{"key":"YQ==","target":"version","op":"==","value":1}]}""", "'op' must be one of")]
     [InlineData("""{"compare":[{"key":"YQ==","target":"version","op":"=","value":"1"}]}""", "must be a whole number")]
     [InlineData("""{"compare":[{"key":"YQ==","target":"exists","op":"=","value":1}]}""", "must be true or false")]
-    [InlineData("""{"success":[{"put":{"key":"YQ==","value":""}},{"delete":{"prefix":"YQ=="}}]}""", "changes the key 'a' twice")]
+    [InlineData(
+        """{"success":[{"put":{"key":"YQ==","value":""}},{"delete":{"prefix":"YQ=="}}]}""",
+        "changes the key 'a' twice"
+    )]
     [InlineData("""{"encoding":"utf8","success":[{"put":{"key":"\ud800","value":""}}]}""", "surrogate")]
     [InlineData("""{"success":""", "not valid JSON")]
-    public Task Body_Malformed_Is400SayingWhy(string body, string why) => IsRefusedAsync(ProblemType.InvalidRequest, why, body);
+    public Task Body_Malformed_Is400SayingWhy(string body, string why) =>
+        IsRefusedAsync(ProblemType.InvalidRequest, why, body);
 
     [Theory]
     [InlineData("""{"success":[{"put":{"key":"YQ==","value":"","ttl":"30"}}]}""", "'ttl'")]
     [InlineData("""{"success":[{"put":{"key":"YQ==","value":"","ttl":"30s","lease":"1"}}]}""", "not both")]
     [InlineData("""{"success":[{"put":{"key":"YQ==","value":"","lease":1}}]}""", "'lease' must be a string")]
     [InlineData("""{"compare":[{"key":"YQ==","target":"lease","op":"=","value":1}]}""", "in a string")]
-    public Task Lease_Malformed_Is400SayingWhy(string body, string why) => IsRefusedAsync(ProblemType.InvalidRequest, why, body);
+    public Task Lease_Malformed_Is400SayingWhy(string body, string why) =>
+        IsRefusedAsync(ProblemType.InvalidRequest, why, body);
 
     [Fact]
     public async Task Limits_AreThoseOfAPut()
     {
-        await IsRefusedAsync(ProblemType.InvalidKey, "1 to 65536 bytes", """{"success":[{"put":{"key":"","value":""}}]}""");
+        await IsRefusedAsync(
+            ProblemType.InvalidKey,
+            "1 to 65536 bytes",
+            """{"success":[{"put":{"key":"","value":""}}]}"""
+        );
         await IsRefusedAsync(ProblemType.InvalidKey, "at least 1 byte", """{"success":[{"get":{"key":""}}]}""");
-        await IsRefusedAsync(ProblemType.ValueTooLarge, "valueBytesMax",
-            $$$"""{"encoding":"utf8","success":[{"put":{"key":"a","value":"{{{new string('x', OneNode.MaxValueBytes + 1)}}}"}}]}""");
-        await IsRefusedAsync(ProblemType.ValueTooLarge, "longer than", $$$"""{"success":[{{{new string(' ', 6 << 20)}}}]}""");
+        await IsRefusedAsync(
+            ProblemType.ValueTooLarge,
+            "valueBytesMax",
+            $$$"""{"encoding":"utf8","success":[{"put":{"key":"a","value":"{{{new string('x', OneNode.MaxValueBytes + 1)}}}"}}]}"""
+        );
+        await IsRefusedAsync(
+            ProblemType.ValueTooLarge,
+            "longer than",
+            $$$"""{"success":[{{{new string(' ', 6 << 20)}}}]}"""
+        );
     }
 
     [Fact]
@@ -253,15 +316,29 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         string Gets(int count) => string.Join(',', Enumerable.Repeat("""{"get":{"key":"YQ=="}}""", count));
 
         Assert.Equal(128, (await TransactAsync($$$"""{"success":[{{{Gets(128)}}}]}"""))["responses"]!.AsArray().Count);
-        await IsRefusedAsync(ProblemType.InvalidRequest, "128 operations in each branch", $$$"""{"success":[{{{Gets(129)}}}]}""");
+        await IsRefusedAsync(
+            ProblemType.InvalidRequest,
+            "128 operations in each branch",
+            $$$"""{"success":[{{{Gets(129)}}}]}"""
+        );
         string nested = $$$"""{"txn":{"success":[{{{Gets(70)}}}]}}""";
-        await IsRefusedAsync(ProblemType.InvalidRequest, "nested ones included", $$$"""{"success":[{{{nested}}},{{{nested}}}]}""");
-        await IsRefusedAsync(ProblemType.InvalidRequest, "512 comparisons and operations", $$$"""{"success":[{{{Gets(513)}}}]}""");
+        await IsRefusedAsync(
+            ProblemType.InvalidRequest,
+            "nested ones included",
+            $$$"""{"success":[{{{nested}}},{{{nested}}}]}"""
+        );
+        await IsRefusedAsync(
+            ProblemType.InvalidRequest,
+            "512 comparisons and operations",
+            $$$"""{"success":[{{{Gets(513)}}}]}"""
+        );
     }
 
-    private static IEnumerable<string?> ValuesOf(JsonNode items) => items.AsArray().Select(item => (string?)item!["value"]);
+    private static IEnumerable<string?> ValuesOf(JsonNode items) =>
+        items.AsArray().Select(item => (string?)item!["value"]);
 
-    private async Task<long> AppliedIndexAsync() => (long)(await node.Client.GetAsync("/v1/status").JsonAsync())["appliedIndex"]!;
+    private async Task<long> AppliedIndexAsync() =>
+        (long)(await node.Client.GetAsync("/v1/status").JsonAsync())["appliedIndex"]!;
 
     private Task<HttpResponseMessage> PostAsync(string body, string query) =>
         node.Client.PostAsync("/v1/txn" + query, new StringContent(body, Encoding.UTF8, "application/json"));

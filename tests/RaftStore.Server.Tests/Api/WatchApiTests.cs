@@ -18,10 +18,12 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
 
         long first = await node.PutAsync(key + "/a", "1");
         await node.PutAsync(key + "-other", "1");
-        await TransactAsync($$$"""
+        await TransactAsync(
+            $$$"""
             {"encoding":"utf8","success":[{"put":{"key":"{{{key}}}/b","value":"2"}},{"delete":{"key":"{{{key}}}/old"}},
               {"put":{"key":"{{{key}}}/a","value":"3"}}]}
-            """);
+            """
+        );
 
         ServerEvent change = await reader.ReadChangeAsync();
         Assert.Equal((first, first), (change.Id, (long)change.Data["revision"]!));
@@ -39,7 +41,10 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key, "2");
         await node.SendAsync(HttpMethod.Delete, "/v1/kv/" + key);
 
-        (WatchReader watch, long revision) = await WatchReader.StartAsync(node.Client, $"key={key}&from_revision={first}&prev=true");
+        (WatchReader watch, long revision) = await WatchReader.StartAsync(
+            node.Client,
+            $"key={key}&from_revision={first}&prev=true"
+        );
         using WatchReader reader = watch;
         Assert.Equal(first - 1, revision);
         await node.PutAsync(key, "3");
@@ -51,8 +56,14 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         }
 
         Assert.Equal([first, first + 1, first + 2], changes[..3].Select(change => change.Id));
-        Assert.Equal([$"put:{key}=1", $"put:{key}=2", $"delete:{key}", $"put:{key}=3"], changes.SelectMany(change => change.Changes));
-        Assert.Equal([null, "1", "2", null], changes.Select(change => (string?)change.Data["events"]![0]!["prev"]?["value"]));
+        Assert.Equal(
+            [$"put:{key}=1", $"put:{key}=2", $"delete:{key}", $"put:{key}=3"],
+            changes.SelectMany(change => change.Changes)
+        );
+        Assert.Equal(
+            [null, "1", "2", null],
+            changes.Select(change => (string?)change.Data["events"]![0]!["prev"]?["value"])
+        );
     }
 
     [Fact]
@@ -67,8 +78,7 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         do
         {
             last = await node.PutAsync(key, "new");
-        }
-        while (last < from);
+        } while (last < from);
 
         Assert.Equal(last, (await reader.ReadChangeAsync()).Id);
     }
@@ -80,7 +90,11 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         long first = await node.PutAsync(key, "1");
         long second = await node.PutAsync(key, "2");
 
-        (WatchReader watch, long revision) = await WatchReader.StartAsync(node.Client, $"key={key}&from_revision=1", lastEventId: first);
+        (WatchReader watch, long revision) = await WatchReader.StartAsync(
+            node.Client,
+            $"key={key}&from_revision=1",
+            lastEventId: first
+        );
         using WatchReader reader = watch;
 
         Assert.Equal(first, revision);
@@ -98,7 +112,10 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key, "2");
         await node.SendAsync(HttpMethod.Delete, "/v1/kv/" + key);
 
-        (WatchReader watch, _) = await WatchReader.StartAsync(node.Client, $"key={key}&from_revision={first}&keys_only=true&{filter}");
+        (WatchReader watch, _) = await WatchReader.StartAsync(
+            node.Client,
+            $"key={key}&from_revision={first}&keys_only=true&{filter}"
+        );
         using WatchReader reader = watch;
 
         for (int i = 0; i < 2; i++)
@@ -134,25 +151,28 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         const int Writes = 200;
         string key = OneNode.Key();
         (WatchReader Watch, long Revision)[] watches = await Concurrently.RunAsync(Watchers, i =>
-            WatchReader.StartAsync(node.Client, i % 2 == 0 ? $"prefix={key}" : $"start={key}&end={key}~"));
+            WatchReader.StartAsync(node.Client, i % 2 == 0 ? $"prefix={key}" : $"start={key}&end={key}~")
+        );
 
         await Concurrently.RunAsync(Writes, i => node.PutAsync($"{key}/{i % 7}", $"{i}"));
 
-        string[][] seen = await Task.WhenAll(watches.Select(async watch =>
-        {
-            using WatchReader reader = watch.Watch;
-            List<string> all = [];
-            long last = watch.Revision;
-            while (all.Count < Writes)
+        string[][] seen = await Task.WhenAll(
+            watches.Select(async watch =>
             {
-                ServerEvent change = await reader.ReadChangeAsync();
-                Assert.True(change.Id > last, $"{change.Id} after {last}");
-                last = change.Id;
-                all.AddRange(change.Changes);
-            }
+                using WatchReader reader = watch.Watch;
+                List<string> all = [];
+                long last = watch.Revision;
+                while (all.Count < Writes)
+                {
+                    ServerEvent change = await reader.ReadChangeAsync();
+                    Assert.True(change.Id > last, $"{change.Id} after {last}");
+                    last = change.Id;
+                    all.AddRange(change.Changes);
+                }
 
-            return all.ToArray();
-        }));
+                return all.ToArray();
+            })
+        );
         Assert.All(seen, one => Assert.Equal(seen[0], one));
         Assert.Equal(Writes, seen[0].Distinct().Count());
     }
@@ -174,7 +194,10 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
 
     private async Task TransactAsync(string json)
     {
-        using HttpResponseMessage response = await node.Client.PostAsync("/v1/txn", new StringContent(json, Encoding.UTF8, "application/json"));
+        using HttpResponseMessage response = await node.Client.PostAsync(
+            "/v1/txn",
+            new StringContent(json, Encoding.UTF8, "application/json")
+        );
         await response.AssertSuccessAsync();
     }
 }
@@ -192,7 +215,8 @@ public sealed class WatchCompactionTests
         (WatchReader watch, _) = await WatchReader.StartAsync(server.Client, "key=k");
         using WatchReader reader = watch;
 
-        // More than the sockets and the recent messages hold. Nothing is read meanwhile, and the writes do not wait for it.
+        // More than the sockets and the recent messages hold. Nothing is read meanwhile, and the writes do not wait for
+        // it.
         string value = new('v', ValueBytes);
         for (int i = 0; i < Writes; i++)
         {
@@ -202,9 +226,15 @@ public sealed class WatchCompactionTests
 
         long compacted = Writes;
         string body = $$"""{"revision":{{compacted}}}""";
-        using HttpResponseMessage compact = await server.Client.PostAsync("/v1/compact", new StringContent(body, Encoding.UTF8, "application/json"));
+        using HttpResponseMessage compact = await server.Client.PostAsync(
+            "/v1/compact",
+            new StringContent(body, Encoding.UTF8, "application/json")
+        );
         await compact.AssertSuccessAsync();
-        using HttpResponseMessage refused = await server.Client.GetAsync("/v1/watch?key=k&from_revision=2", HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage refused = await server.Client.GetAsync(
+            "/v1/watch?key=k&from_revision=2",
+            HttpCompletionOption.ResponseHeadersRead
+        );
         await ProblemAssert.IsAsync(ProblemType.Compacted, refused);
 
         long last = 1;

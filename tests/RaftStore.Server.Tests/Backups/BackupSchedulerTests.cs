@@ -40,7 +40,9 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await leader.StopAsync();
         long last = await PutAsync(rest[0]);
 
-        Assert.All(await Task.WhenAll(rest.Select(node => ArchivedAsync(node, last))), status => Assert.NotNull(status.LastSuccess));
+        Assert.All(await Task.WhenAll(rest.Select(node => ArchivedAsync(node, last))), status =>
+            Assert.NotNull(status.LastSuccess)
+        );
         Assert.Equal(last, Assert.Single(Catalog().Ranges()).LastRevision);
         Assert.Equal(last - 1, RestoredKeys());
     }
@@ -54,9 +56,13 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
 
         long unarchived = await PutAsync(node);
 
-        BackupStatus failing = await StatusAsync(node, "the failure is reported", status => status.LastError is not null);
+        BackupStatus failing = await StatusAsync(node, "the failure is reported", status =>
+            status.LastError is not null
+        );
         Assert.True(failing.ArchivedRevision < unarchived);
-        await Eventually.HoldsAsync("the job is named", () => node.Supervisor.FindFailingJobs() is [{ Job.Name: "backups" }]);
+        await Eventually.HoldsAsync("the job is named", () =>
+            node.Supervisor.FindFailingJobs() is [{ Job.Name: "backups" }]
+        );
         node.Supervisor.Failpoint = null;
         long last = await PutAsync(node);
         await ArchivedAsync(node, last);
@@ -72,7 +78,9 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
 
         long last = await PutAsync(nodes[0]);
 
-        Assert.All(await Task.WhenAll(nodes.Select(node => ArchivedAsync(node, last))), status => Assert.Single(status.Backups));
+        Assert.All(await Task.WhenAll(nodes.Select(node => ArchivedAsync(node, last))), status =>
+            Assert.Single(status.Backups)
+        );
     }
 
     [Fact]
@@ -109,7 +117,10 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await ArchivedAsync(node, last);
 
         Assert.Equal(last - 1, RestoredKeys());
-        Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => Catalog().Plan(new RestorePoint(before + 1))).Error);
+        Assert.Equal(
+            BackupError.NotFound,
+            Assert.Throws<BackupException>(() => Catalog().Plan(new RestorePoint(before + 1))).Error
+        );
     }
 
     // Defect: the node continued after the truncated file, so no later revision could be restored.
@@ -123,10 +134,17 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await node.StopAsync();
         BackupCatalog catalog = Catalog();
         string path = Path.Combine(Target, catalog.Changes.First(file => file.Revision == interrupted).Path);
-        Array.ForEach([.. catalog.Changes.Where(file => file.After == interrupted)], file => File.Delete(Path.Combine(Target, file.Path)));
+        Array.ForEach([.. catalog.Changes.Where(file => file.After == interrupted)], file =>
+            File.Delete(Path.Combine(Target, file.Path))
+        );
         using (BackupArchive archive = Open())
         {
-            archive.Publish(catalog.Manifest! with { Last = catalog.Changes.LastOrDefault(file => file.Revision < interrupted) });
+            archive.Publish(
+                catalog.Manifest! with
+                {
+                    Last = catalog.Changes.LastOrDefault(file => file.Revision < interrupted),
+                }
+            );
         }
 
         await File.WriteAllBytesAsync(path, (await File.ReadAllBytesAsync(path))[..^70]);
@@ -138,7 +156,8 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         Assert.Equal(last - 1, RestoredKeys());
     }
 
-    // Defect: the node trusted its memory, so it reported later revisions as archived although they could not be restored.
+    // Defect: the node trusted its memory, so it reported later revisions as archived although they could not be
+    // restored.
     [Theory]
     [InlineData("changes", false)]
     [InlineData("changes", true)]
@@ -155,7 +174,8 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         }
 
         BackupCatalog before = Catalog();
-        ArchiveFile file = kind == "snap" ? before.Backups[0] : before.Changes.First(one => one.Revision == revisions[1]);
+        ArchiveFile file =
+            kind == "snap" ? before.Backups[0] : before.Changes.First(one => one.Revision == revisions[1]);
         string path = Path.Combine(Target, kind == "manifest" ? before.Manifest!.Path : file.Path);
         byte[] original = await File.ReadAllBytesAsync(path);
         File.Delete(path);
@@ -165,13 +185,18 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         }
 
         await Eventually.HoldsAsync("the loss is repaired", () =>
-            Catalog().Manifest is { } manifest && (kind == "manifest" || manifest.Repaired.Contains(file)));
-        await StatusAsync(node, "backups work again", status => status.LastError is null && status.ArchivedRevision == revisions[^1]);
+            Catalog().Manifest is { } manifest && (kind == "manifest" || manifest.Repaired.Contains(file))
+        );
+        await StatusAsync(node, "backups work again", status =>
+            status.LastError is null && status.ArchivedRevision == revisions[^1]
+        );
         Assert.Equal(revisions[^1] - 1, RestoredKeys());
         Assert.Equal(kind == "snap" ? revisions[^1] : 1, Assert.Single(Catalog().Ranges()).FirstRevision);
 
         await File.WriteAllBytesAsync(path, original);
-        await Eventually.HoldsAsync("the file is taken back", () => Catalog().Manifest is { Repaired: [] } manifest && manifest.Keeps(file));
+        await Eventually.HoldsAsync("the file is taken back", () =>
+            Catalog().Manifest is { Repaired: [] } manifest && manifest.Keeps(file)
+        );
     }
 
     // Defect: the node still reported the changes that it had written to the other target.
@@ -192,13 +217,18 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
             File.Delete(Path.Combine(Target, file.Path));
         }
 
-        // The new file exists before the manifest names it. Until then, a restore rightly doubts that it has the newest users.
+        // The new file exists before the manifest names it. Until then, a restore rightly doubts that it has the newest
+        // users.
         await Eventually.HoldsAsync("the changes are archived again", () =>
-            Catalog() is { Manifest.Last: { } newest } now && now.Changes.Contains(newest) && now.Ranges()[^1].LastRevision == last);
+            Catalog() is { Manifest.Last: { } newest } now
+            && now.Changes.Contains(newest)
+            && now.Ranges()[^1].LastRevision == last
+        );
         Assert.Equal(last - 1, RestoredKeys());
     }
 
-    // Defect: until the new backup was complete, the newest revisions could be restored neither with the key nor without it.
+    // Defect: until the new backup was complete, the newest revisions could be restored neither with the key nor
+    // without it.
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -218,7 +248,9 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
 
         // At this rate the new backup takes two minutes.
         node = await StartAsync([.. KeyFlag(after), ("backup-rate", "64KiB")]);
-        await StatusAsync(node, "the other key is reported", status => status.LastError?.Contains("--backup-key-file") == true);
+        await StatusAsync(node, "the other key is reported", status =>
+            status.LastError?.Contains("--backup-key-file") == true
+        );
         long last = await PutAsync(node);
         await node.StopAsync();
         Assert.Equal(last - 2, RestoredKeys(before));
@@ -239,7 +271,10 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await Eventually.HoldsAsync("the settings are archived", () => Catalog().Changes.Count > 0);
 
         using StringContent change = new("""{"readOnly":1}""", null, "application/json");
-        using HttpResponseMessage response = await _client.PatchAsync(new Uri(node.ClientUrls[0], "/v1/cluster/settings"), change);
+        using HttpResponseMessage response = await _client.PatchAsync(
+            new Uri(node.ClientUrls[0], "/v1/cluster/settings"),
+            change
+        );
         response.EnsureSuccessStatusCode();
         await node.StopAsync();
 
@@ -250,11 +285,18 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     [Fact]
     public async Task Node_ShortInterval_KeepsOnlyTheNewestBackups()
     {
-        RaftStoreServer node = await StartAsync(("backup-interval", "1s"), ("backup-keep", "1"), ("backup-keep-hourly", "0"), ("backup-keep-daily", "0"),
-            ("backup-keep-weekly", "0"));
+        RaftStoreServer node = await StartAsync(
+            ("backup-interval", "1s"),
+            ("backup-keep", "1"),
+            ("backup-keep-hourly", "0"),
+            ("backup-keep-daily", "0"),
+            ("backup-keep-weekly", "0")
+        );
         string first = (await ArchivedAsync(node, 1)).Backups[^1].Name;
 
-        await StatusAsync(node, "the first backup is pruned", status => status.Backups is [var only] && only.Name != first);
+        await StatusAsync(node, "the first backup is pruned", status =>
+            status.Backups is [var only] && only.Name != first
+        );
     }
 
     [Theory]
@@ -262,8 +304,8 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     [InlineData("backup-s3-endpoint", "http://localhost:9000", "because an S3 endpoint is given")]
     [InlineData("backup-s3-endpoint", "localhost:9000", "is not a URL")]
     [InlineData("backup-key-file", "/nowhere/key", "the key file cannot be read")]
-    public async Task Start_InvalidFlag_IsRefused(string flag, string value, string error)
-        => Assert.Contains(error, (await Assert.ThrowsAsync<SettingsException>(() => StartAsync((flag, value)))).Message);
+    public async Task Start_InvalidFlag_IsRefused(string flag, string value, string error) =>
+        Assert.Contains(error, (await Assert.ThrowsAsync<SettingsException>(() => StartAsync((flag, value)))).Message);
 
     [Fact]
     public async Task Start_KeyFileWithALineThatIsNoKey_IsRefused()
@@ -271,7 +313,9 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         string key = _directory.PathOf("key");
         await File.WriteAllTextAsync(key, "# RaftStore backup key, do not delete");
 
-        SettingsException failure = await Assert.ThrowsAsync<SettingsException>(() => StartAsync(("backup-key-file", key)));
+        SettingsException failure = await Assert.ThrowsAsync<SettingsException>(() =>
+            StartAsync(("backup-key-file", key))
+        );
 
         Assert.Contains("not a # comment must be one", failure.Message);
     }
@@ -311,7 +355,12 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         string cluster = string.Join(',', targets.Select((_, i) => $"n{i}=127.0.0.1:{Ports.Next()}"));
         for (int i = 0; i < targets.Length; i++)
         {
-            await StartAsync(("name", $"n{i}"), ("cluster", cluster), ("listen", $"http://127.0.0.1:{Ports.Next()}"), ("backup-to", targets[i]));
+            await StartAsync(
+                ("name", $"n{i}"),
+                ("cluster", cluster),
+                ("listen", $"http://127.0.0.1:{Ports.Next()}"),
+                ("backup-to", targets[i])
+            );
         }
 
         await Task.WhenAll(_servers.Select(server => server.WaitUntilReadyAsync())).WaitAsync(Eventually.Deadline);
@@ -322,7 +371,16 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     {
         string? name = null;
         await Eventually.HoldsAsync("there is a leader", async () =>
-            (name = (await _client.GetFromJsonAsync(new Uri(node.ClientUrls[0], "/v1/status"), ApiJson.Default.NodeStatus))!.Leader) is not null);
+            (
+                name = (
+                    await _client.GetFromJsonAsync(
+                        new Uri(node.ClientUrls[0], "/v1/status"),
+                        ApiJson.Default.NodeStatus
+                    )
+                )!.Leader
+            )
+                is not null
+        );
         return name![1] - '0';
     }
 
@@ -333,8 +391,13 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await Eventually.HoldsAsync("a put succeeds", async () =>
         {
             using ByteArrayContent value = new(RandomNumberGenerator.GetBytes(valueBytes));
-            using HttpResponseMessage response = await _client.PutAsync(new Uri(node.ClientUrls[0], $"/v1/kv/{Guid.NewGuid()}"), value);
-            revision = response.IsSuccessStatusCode ? (await response.Content.ReadFromJsonAsync(ApiJson.Default.PutKeyResponse))!.Revision : 0;
+            using HttpResponseMessage response = await _client.PutAsync(
+                new Uri(node.ClientUrls[0], $"/v1/kv/{Guid.NewGuid()}"),
+                value
+            );
+            revision = response.IsSuccessStatusCode
+                ? (await response.Content.ReadFromJsonAsync(ApiJson.Default.PutKeyResponse))!.Revision
+                : 0;
             return revision > 0;
         });
         return revision;
@@ -346,7 +409,10 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await PutAsync(node);
         await PutAsync(node);
         using HttpResponseMessage response = await _client.PostAsJsonAsync(
-            new Uri(node.ClientUrls[0], "/v1/compact"), new CompactRequest(await PutAsync(node)), ApiJson.Default.CompactRequest);
+            new Uri(node.ClientUrls[0], "/v1/compact"),
+            new CompactRequest(await PutAsync(node)),
+            ApiJson.Default.CompactRequest
+        );
         response.EnsureSuccessStatusCode();
         await PutAsync(node);
         return await PutAsync(node);
@@ -359,13 +425,24 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     {
         await node.WaitUntilReadyAsync().WaitAsync(Eventually.Deadline);
         BackupStatus status = new();
-        await Eventually.HoldsAsync(what,
-            async () => holds(status = (await _client.GetFromJsonAsync(new Uri(node.ClientUrls[0], "/v1/backups"), ApiJson.Default.BackupStatus))!),
-            () => status.ToString());
+        await Eventually.HoldsAsync(
+            what,
+            async () =>
+                holds(
+                    status = (
+                        await _client.GetFromJsonAsync(
+                            new Uri(node.ClientUrls[0], "/v1/backups"),
+                            ApiJson.Default.BackupStatus
+                        )
+                    )!
+                ),
+            () => status.ToString()
+        );
         return status;
     }
 
-    private BackupArchive Open(string? keyFile = null) => new(Target, s3Endpoint: null, keyFile, CancellationToken.None);
+    private BackupArchive Open(string? keyFile = null) =>
+        new(Target, s3Endpoint: null, keyFile, CancellationToken.None);
 
     private BackupCatalog Catalog()
     {

@@ -13,7 +13,10 @@ public sealed class DnsServerResolverTests
         using DnsResponder server = new();
         server.Show("db.example", "127.0.0.1", "127.0.0.2", "::1");
 
-        Assert.Equal(["127.0.0.1", "127.0.0.2", "::1"], Texts(new DnsServerResolver(server.EndPoint).Resolve("db.example")));
+        Assert.Equal(
+            ["127.0.0.1", "127.0.0.2", "::1"],
+            Texts(new DnsServerResolver(server.EndPoint).Resolve("db.example"))
+        );
     }
 
     [Fact]
@@ -34,7 +37,9 @@ public sealed class DnsServerResolverTests
     {
         using DnsResponder server = new();
 
-        SocketException refusal = Assert.Throws<SocketException>(() => new DnsServerResolver(server.EndPoint).Resolve("other.example"));
+        SocketException refusal = Assert.Throws<SocketException>(() =>
+            new DnsServerResolver(server.EndPoint).Resolve("other.example")
+        );
 
         Assert.StartsWith($"{server.EndPoint} has no address for other.example", refusal.Message);
     }
@@ -44,7 +49,10 @@ public sealed class DnsServerResolverTests
     {
         DnsServerResolver resolver = new(new IPEndPoint(IPAddress.Loopback, 9));
 
-        Assert.StartsWith("the DNS server 127.0.0.1:9 does not respond", Assert.Throws<SocketException>(() => resolver.Resolve("db.example")).Message);
+        Assert.StartsWith(
+            "the DNS server 127.0.0.1:9 does not respond",
+            Assert.Throws<SocketException>(() => resolver.Resolve("db.example")).Message
+        );
     }
 
     [Fact]
@@ -87,8 +95,9 @@ public sealed class DnsServerResolverTests
     [InlineData("", false)]
     [InlineData("a..b", false)]
     [InlineData("täglich", false)]
-    public void DiscoveryTarget_InvalidDnsName_IsRefused(string name, bool isTarget)
-        => Assert.Equal(isTarget, DiscoveryTarget.TryParse($"dns://{name}:7500") is not null);
+    public void DiscoveryTarget_InvalidDnsName_IsRefused(string name, bool isTarget) =>
+        Assert.Equal(isTarget, DiscoveryTarget.TryParse($"dns://{name}:7500") is not null);
 
-    private static IEnumerable<string> Texts(IEnumerable<IPAddress> addresses) => addresses.Select(address => address.ToString());
+    private static IEnumerable<string> Texts(IEnumerable<IPAddress> addresses) =>
+        addresses.Select(address => address.ToString());
 }

@@ -18,9 +18,22 @@ public sealed class JoinClientTests
         using var peerPort = new TcpListener(IPAddress.Loopback, 0);
         peerPort.Start();
         string url = $"http://{peerPort.LocalEndpoint}";
-        ServerSettings settings = SettingSources.Load(["--name", "n4", "--join", url], new Hashtable(), "/nowhere/appsettings.json", TextWriter.Null)!;
-        PeerNetwork peers = new(new PeerLimits { SilenceTimeoutMs = 20_000 }, new PeerSockets(new PeerCounterCollector()), NullLogger.Instance);
-        BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(peers, Supervisors.Strict(), joinTokenFile: null);
+        ServerSettings settings = SettingSources.Load(
+            ["--name", "n4", "--join", url],
+            new Hashtable(),
+            "/nowhere/appsettings.json",
+            TextWriter.Null
+        )!;
+        PeerNetwork peers = new(
+            new PeerLimits { SilenceTimeoutMs = 20_000 },
+            new PeerSockets(new PeerCounterCollector()),
+            NullLogger.Instance
+        );
+        BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(
+            peers,
+            Supervisors.Strict(),
+            joinTokenFile: null
+        );
         using JoinClient exchange = new(settings, instance: 1, () => [url], environment, NullLogger.Instance);
 
         Task running = exchange.RunAsync();
@@ -29,7 +42,10 @@ public sealed class JoinClientTests
             await connection.ReceiveAsync(new byte[4096]);
         }
 
-        Eventually.True(() => exchange.Detail.Contains("use the member's client URL"), "the advice names the client URL");
+        Eventually.True(
+            () => exchange.Detail.Contains("use the member's client URL"),
+            "the advice names the client URL"
+        );
         exchange.Dispose();
         await running;
     }

@@ -17,20 +17,26 @@ public sealed class NodeWithUsers : IAsyncLifetime
     /// <summary>A token with the role <c>app</c>.</summary>
     public string AppToken { get; private set; } = null!;
 
-    public RaftStoreClient Connect(Action<RaftStoreClientOptions>? configure = null) => Clients.Default([new(_cluster.Nodes[0].ClientAddress)], options =>
-    {
-        (options.ClusterId, options.CaFile) = (null, _cluster.Certificates!.CaFile);
-        configure?.Invoke(options);
-    });
+    public RaftStoreClient Connect(Action<RaftStoreClientOptions>? configure = null) =>
+        Clients.Default([new(_cluster.Nodes[0].ClientAddress)], options =>
+        {
+            (options.ClusterId, options.CaFile) = (null, _cluster.Certificates!.CaFile);
+            configure?.Invoke(options);
+        });
 
-    /// <summary>Creates another node with the same certificate. It never finishes starting, because the cluster that it joins does not exist.</summary>
+    /// <summary>
+    /// Creates another node with the same certificate. It never finishes starting, because the cluster that it joins
+    /// does not exist.
+    /// </summary>
     public TestNode CreateStuckNode() => new(_cluster, "stuck") { Joins = "https://127.0.0.1:1" };
 
     public async ValueTask InitializeAsync()
     {
         _cluster = await TestCluster.StartSecuredAsync(1);
         Root = Connect(options => (options.User, options.Password) = ("root", "secret"));
-        await Root.Auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] });
+        await Root.Auth.PutRoleAsync(
+            new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] }
+        );
         AppToken = (await Root.Auth.MakeTokenAsync("app", ["app"])).Token!;
     }
 

@@ -10,11 +10,19 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Put_WithEverything_SendsBodyConditionAndPrev()
     {
-        using var server = new ScriptedServer(Reply.Json(
-            200, """{"revision":7,"version":3,"prev":{"key":"aw==","value":"b2xk","createRevision":1,"modRevision":5,"version":2}}"""));
+        using var server = new ScriptedServer(
+            Reply.Json(
+                200,
+                """{"revision":7,"version":3,"prev":{"key":"aw==","value":"b2xk","createRevision":1,"modRevision":5,"version":2}}"""
+            )
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
-        PutResult result = await client.PutAsync("k", "new", new PutOptions { Condition = WriteCondition.IfRevision(5), WithPrevious = true });
+        PutResult result = await client.PutAsync(
+            "k",
+            "new",
+            new PutOptions { Condition = WriteCondition.IfRevision(5), WithPrevious = true }
+        );
 
         ScriptedRequest request = Assert.Single(server.Requests);
         Assert.Equal(("PUT", "/v1/kv/k?prev=true", "new"), (request.Method, request.Target, request.BodyText));
@@ -56,7 +64,9 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Put_ConditionFails_IsAResultWithTheCurrentRevision()
     {
-        using var server = new ScriptedServer(Reply.Problem(412, "condition-failed", "not-applied", "ETag: \"12\"", "RaftStore-Revision: 20"));
+        using var server = new ScriptedServer(
+            Reply.Problem(412, "condition-failed", "not-applied", "ETag: \"12\"", "RaftStore-Revision: 20")
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         PutResult result = await client.PutAsync("k", "v", new PutOptions { Condition = WriteCondition.IfRevision(5) });
@@ -79,13 +89,18 @@ public sealed class RaftStoreClientTests
     public async Task Delete_OneKeyAndARange_SayHowMany()
     {
         using var server = new ScriptedServer(
-            (_, before) => Reply.Json(200, before == 0 ? """{"revision":7,"deleted":0}""" : """{"revision":8,"deleted":1234}"""));
+            (_, before) =>
+                Reply.Json(200, before == 0 ? """{"revision":7,"deleted":0}""" : """{"revision":8,"deleted":1234}""")
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         Assert.Equal(0, (await client.DeleteAsync("k")).Deleted);
         Assert.Equal(1234, (await client.DeleteRangeAsync(KeyRange.Prefix("users/"))).Deleted);
 
-        Assert.Equal(["DELETE /v1/kv/k", "DELETE /v1/kv?prefix=users/"], server.Requests.Select(request => $"{request.Method} {request.Target}"));
+        Assert.Equal(
+            ["DELETE /v1/kv/k", "DELETE /v1/kv?prefix=users/"],
+            server.Requests.Select(request => $"{request.Method} {request.Target}")
+        );
         Assert.All(server.Requests, request => Assert.Equal("0", request.Headers["Content-Length"]));
     }
 
@@ -117,10 +132,18 @@ public sealed class RaftStoreClientTests
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.ReadAsync("k"u8.ToArray(), new ReadOptions { MinRevision = 12 });
-        await client.ReadAsync("k"u8.ToArray(), new ReadOptions { Consistency = ReadConsistency.Stale, MaxStaleness = TimeSpan.FromSeconds(2) });
+        await client.ReadAsync(
+            "k"u8.ToArray(),
+            new ReadOptions { Consistency = ReadConsistency.Stale, MaxStaleness = TimeSpan.FromSeconds(2) }
+        );
 
-        Assert.Equal(["/v1/kv/k?min_revision=12", "/v1/kv/k?consistency=stale&max_staleness=2000ms"], server.Requests.Select(request => request.Target));
-        await Assert.ThrowsAsync<ArgumentException>(() => client.ReadAsync("k"u8.ToArray(), new ReadOptions { MaxStaleness = TimeSpan.FromSeconds(2) }));
+        Assert.Equal(
+            ["/v1/kv/k?min_revision=12", "/v1/kv/k?consistency=stale&max_staleness=2000ms"],
+            server.Requests.Select(request => request.Target)
+        );
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            client.ReadAsync("k"u8.ToArray(), new ReadOptions { MaxStaleness = TimeSpan.FromSeconds(2) })
+        );
     }
 
     [Fact]
@@ -132,38 +155,59 @@ public sealed class RaftStoreClientTests
         await client.ReadAsync("a/../b", new ReadOptions { Consistency = ReadConsistency.Stale });
         await client.ReadAsync("a%2Fb");
 
-        Assert.Equal(["/v1/kv?key64=YS8uLi9i&consistency=stale", "/v1/kv/a%252Fb"], server.Requests.Select(request => request.Target));
+        Assert.Equal(
+            ["/v1/kv?key64=YS8uLi9i&consistency=stale", "/v1/kv/a%252Fb"],
+            server.Requests.Select(request => request.Target)
+        );
     }
 
     [Fact]
     public async Task List_SeveralPages_FollowsTheCursor()
     {
-        using var server = new ScriptedServer((_, before) => Reply.Json(200, before switch
-        {
-            0 => """{"revision":9,"count":2,"more":true,"cursor":"c+/=","items":[{"key":"YQ==","value":"AP8=","createRevision":1,"modRevision":2,"version":2},{"key":"Yg==","createRevision":3,"modRevision":3,"version":1}]}""",
-            1 => """{"revision":9,"count":0,"more":true,"cursor":"d","items":[]}""",
-            _ => """{"revision":9,"count":1,"more":false,"items":[{"key":"Yw==","value":"","createRevision":4,"modRevision":4,"version":1}]}""",
-        }));
+        using var server = new ScriptedServer(
+            (_, before) =>
+                Reply.Json(
+                    200,
+                    before switch
+                    {
+                        0 =>
+                            """{"revision":9,"count":2,"more":true,"cursor":"c+/=","items":[{"key":"YQ==","value":"AP8=","createRevision":1,"modRevision":2,"version":2},{"key":"Yg==","createRevision":3,"modRevision":3,"version":1}]}""",
+                        1 => """{"revision":9,"count":0,"more":true,"cursor":"d","items":[]}""",
+                        _ =>
+                            """{"revision":9,"count":1,"more":false,"items":[{"key":"Yw==","value":"","createRevision":4,"modRevision":4,"version":1}]}""",
+                    }
+                )
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         var items = new List<StoreEntry>();
         string? cursor = null;
         do
         {
-            ListPage page = await client.ListPageAsync(KeyRange.Prefix("x/"), new ListOptions { PageSize = 2, KeysOnly = true, Reverse = true }, cursor);
+            ListPage page = await client.ListPageAsync(
+                KeyRange.Prefix("x/"),
+                new ListOptions
+                {
+                    PageSize = 2,
+                    KeysOnly = true,
+                    Reverse = true,
+                },
+                cursor
+            );
             items.AddRange(page.Entries);
             cursor = page.Cursor;
-        }
-        while (cursor is not null);
+        } while (cursor is not null);
 
         Assert.Equal(["a", "b", "c"], items.Select(item => Encoding.UTF8.GetString(item.Key.Span)));
         Assert.Equal([0x00, 0xFF], items[0].Value.ToArray());
         Assert.Equal(
-        [
-            "/v1/kv?prefix=x/&keys_only=true&reverse=true&limit=2",
-            "/v1/kv?prefix=x/&keys_only=true&reverse=true&limit=2&cursor=c%2B%2F%3D",
-            "/v1/kv?prefix=x/&keys_only=true&reverse=true&limit=2&cursor=d",
-        ], server.Requests.Select(request => request.Target));
+            [
+                "/v1/kv?prefix=x/&keys_only=true&reverse=true&limit=2",
+                "/v1/kv?prefix=x/&keys_only=true&reverse=true&limit=2&cursor=c%2B%2F%3D",
+                "/v1/kv?prefix=x/&keys_only=true&reverse=true&limit=2&cursor=d",
+            ],
+            server.Requests.Select(request => request.Target)
+        );
     }
 
     [Theory]
@@ -184,29 +228,42 @@ public sealed class RaftStoreClientTests
         using var server = new ScriptedServer(Reply.Json(200, """{"revision":9,"count":123456,"more":false}"""));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
-        Assert.Equal(123456, await client.CountAsync(KeyRange.Between("a", "b"), new ListOptions { Consistency = ReadConsistency.Stale }));
+        Assert.Equal(
+            123456,
+            await client.CountAsync(KeyRange.Between("a", "b"), new ListOptions { Consistency = ReadConsistency.Stale })
+        );
         Assert.Equal("/v1/kv?start=a&end=b&count_only=true&consistency=stale", server.Requests[0].Target);
     }
 
     [Fact]
     public async Task Cluster_Members_AreRead()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(
-            200,
-            """
-            {"clusterId":"c","leader":null,"term":4,"commitIndex":17,"future":{"x":[1]},
-             "members":[{"id":"1","name":"n1","role":"voter","peer":"127.0.0.1:7501","client":"http://127.0.0.1:7401","matchIndex":17,"appliedIndex":16,"lag":1,"healthy":true,"lastContactMs":12},
-                        {"id":"2","name":"n2","role":"learner","client":null}]}
-            """));
+        using var server = new ScriptedServer(_ =>
+            Reply.Json(
+                200,
+                """
+                {"clusterId":"c","leader":null,"term":4,"commitIndex":17,"future":{"x":[1]},
+                 "members":[{"id":"1","name":"n1","role":"voter","peer":"127.0.0.1:7501","client":"http://127.0.0.1:7401","matchIndex":17,"appliedIndex":16,"lag":1,"healthy":true,"lastContactMs":12},
+                            {"id":"2","name":"n2","role":"learner","client":null}]}
+                """
+            )
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         ClusterStatus cluster = await client.Maintenance.ClusterAsync();
 
         Assert.Null(cluster.Leader);
         Assert.Equal((4L, 17L), (cluster.Term, cluster.CommitIndex));
-        Assert.Equal((17L, 16L, 1L, true, 12L),
-            (cluster.Members[0].MatchIndex, cluster.Members[0].AppliedIndex, cluster.Members[0].Lag, cluster.Members[0].Healthy,
-            cluster.Members[0].LastContactMs));
+        Assert.Equal(
+            (17L, 16L, 1L, true, 12L),
+            (
+                cluster.Members[0].MatchIndex,
+                cluster.Members[0].AppliedIndex,
+                cluster.Members[0].Lag,
+                cluster.Members[0].Healthy,
+                cluster.Members[0].LastContactMs
+            )
+        );
         Assert.Equal(("n2", null), (cluster.Members[1].Name, cluster.Members[1].Healthy));
     }
 
@@ -215,8 +272,10 @@ public sealed class RaftStoreClientTests
     [InlineData("http://127.0.0.1:1/path")]
     [InlineData("http://user@127.0.0.1:1")]
     [InlineData("/relative")]
-    public void Options_EndpointOfAnotherForm_IsRefused(string endpoint) => Assert.Throws<ArgumentException>(
-        () => Clients.Plain(new RaftStoreClientOptions { Endpoints = [new Uri(endpoint, UriKind.RelativeOrAbsolute)] }));
+    public void Options_EndpointOfAnotherForm_IsRefused(string endpoint) =>
+        Assert.Throws<ArgumentException>(() =>
+            Clients.Plain(new RaftStoreClientOptions { Endpoints = [new Uri(endpoint, UriKind.RelativeOrAbsolute)] })
+        );
 
     [Fact]
     public void Options_NoEndpoint_IsRefused() =>
@@ -229,7 +288,8 @@ public sealed class RaftStoreClientTests
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         string[] responses = await Concurrently.RunAsync(50, async i =>
-            Encoding.UTF8.GetString((await client.ReadAsync($"k{i}")).Entry!.Value.Span));
+            Encoding.UTF8.GetString((await client.ReadAsync($"k{i}")).Entry!.Value.Span)
+        );
 
         Assert.Equal(Enumerable.Range(0, 50).Select(i => $"/v1/kv/k{i}"), responses);
     }

@@ -20,7 +20,10 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         long lease = (await _store.GetAsync("visits"))!.Lease;
 
         Entry<int>[] written = await Task.WhenAll(
-            Enumerable.Range(0, 40).Select(i => (i % 2 == 0 ? _store : other).UpdateAsync("visits", Json.Default.Int32, n => n + 1)));
+            Enumerable
+                .Range(0, 40)
+                .Select(i => (i % 2 == 0 ? _store : other).UpdateAsync("visits", Json.Default.Int32, n => n + 1))
+        );
 
         Assert.Equal(Enumerable.Range(1, 40), written.Select(entry => entry.Value).Order());
         Assert.Equal(written.MaxBy(entry => entry.Value), await _store.GetAsync("visits", Json.Default.Int32));
@@ -31,7 +34,9 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
     public async Task Writes_WithALostFence_AreAllRefused()
     {
         ILockHandle held = await _store.Locks.AcquireAsync("fence", Long);
-        Assert.True((await _store.Txn().Fenced(held).IfAbsent("fenced").Put("fenced", "1", Hour).CommitAsync()).Succeeded);
+        Assert.True(
+            (await _store.Txn().Fenced(held).IfAbsent("fenced").Put("fenced", "1", Hour).CommitAsync()).Succeeded
+        );
         await held.DisposeAsync();
         long lease = (await _store.GetAsync("fenced"))!.Lease;
         await using RaftStoreClient fencedClient = node.Connect(options => options.Fence = held.Fence);
@@ -45,7 +50,9 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
             _store.UpdateAsync("fenced", Json.Default.Int32, n => n + 1, held.Fence),
         ];
 
-        await Assert.AllAsync(writes, async write => Assert.Equal(RaftStoreErrorCode.FenceFailed, (await Clients.FailsAsync(() => write)).Code));
+        await Assert.AllAsync(writes, async write =>
+            Assert.Equal(RaftStoreErrorCode.FenceFailed, (await Clients.FailsAsync(() => write)).Code)
+        );
         Assert.True(await _store.GetAsync("fenced") is { Version: 1, Lease: not 0 });
     }
 
@@ -54,7 +61,10 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
     {
         PutOptions once = new() { IdempotencyKey = "1042.1" };
 
-        Assert.Equal((await _store.PutAsync("once", "v", once)).Revision, (await _store.PutAsync("once", "v", once)).Revision);
+        Assert.Equal(
+            (await _store.PutAsync("once", "v", once)).Revision,
+            (await _store.PutAsync("once", "v", once)).Revision
+        );
     }
 
     [Fact]
@@ -64,7 +74,9 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         Assert.Null(await _store.Locks.TryAcquireAsync("label", Long));
         Assert.Null(await _store.Locks.TryAcquireAsync("label", TimeSpan.FromMilliseconds(50), Long));
         Task<ILockHandle?> waiting = _store.Locks.TryAcquireAsync("label", TimeSpan.MaxValue, Long);
-        await Eventually.HoldsAsync("one claim waits", async () => (await node.Http.JsonAsync("/v1/locks/label"))?.GetProperty("waiting").GetInt32() == 1);
+        await Eventually.HoldsAsync("one claim waits", async () =>
+            (await node.Http.JsonAsync("/v1/locks/label"))?.GetProperty("waiting").GetInt32() == 1
+        );
 
         await first.DisposeAsync();
 
@@ -78,7 +90,9 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         for (int i = 0; i < 50; i++)
         {
             using CancellationTokenSource soon = new(TimeSpan.FromMilliseconds(i % 9));
-            Exception? error = await Record.ExceptionAsync(async () => await (await _store.Locks.AcquireAsync("cancel", Long, soon.Token)).DisposeAsync());
+            Exception? error = await Record.ExceptionAsync(async () =>
+                await (await _store.Locks.AcquireAsync("cancel", Long, soon.Token)).DisposeAsync()
+            );
             Assert.True(error is null or RaftStoreCanceledException, error?.ToString());
         }
 
@@ -98,25 +112,33 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         await using ILeadership second = await campaign;
         Assert.True(await seen.MoveNextAsync() && seen.Current is null);
         Assert.True(await seen.MoveNextAsync() && seen.Current!.Value == "b");
-        Assert.Equal(RaftStoreErrorCode.FenceFailed, (await Clients.FailsAsync(() => first.ProclaimAsync("again"))).Code);
+        Assert.Equal(
+            RaftStoreErrorCode.FenceFailed,
+            (await Clients.FailsAsync(() => first.ProclaimAsync("again"))).Code
+        );
     }
 
     [Fact]
     public async Task Watches_MoreThanOneConnectionAllows_ShareFewSocketsAndMissNoEarlyPut()
     {
         int sockets = 0;
-        await using RaftStoreClient client = node.Connect(options => options.ConfigureHandler = handler =>
-        {
-            handler.ConnectCallback = async (context, cancellationToken) =>
+        await using RaftStoreClient client = node.Connect(options =>
+            options.ConfigureHandler = handler =>
             {
-                Interlocked.Increment(ref sockets);
-                TcpClient tcp = new() { NoDelay = true };
-                await tcp.ConnectAsync(context.DnsEndPoint.Host, context.DnsEndPoint.Port, cancellationToken);
-                return tcp.GetStream();
-            };
-            return handler;
-        });
-        IAsyncEnumerator<WatchUpdate>[] watches = [.. Enumerable.Range(0, 500).Select(_ => client.WatchAsync("watched").GetAsyncEnumerator())];
+                handler.ConnectCallback = async (context, cancellationToken) =>
+                {
+                    Interlocked.Increment(ref sockets);
+                    TcpClient tcp = new() { NoDelay = true };
+                    await tcp.ConnectAsync(context.DnsEndPoint.Host, context.DnsEndPoint.Port, cancellationToken);
+                    return tcp.GetStream();
+                };
+                return handler;
+            }
+        );
+        IAsyncEnumerator<WatchUpdate>[] watches =
+        [
+            .. Enumerable.Range(0, 500).Select(_ => client.WatchAsync("watched").GetAsyncEnumerator()),
+        ];
 
         long revision = (await client.PutAsync("watched", "v")).Revision;
 
@@ -142,11 +164,16 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         await _store.Txn().Put("f/b", "3").Put("f/c", "3").CommitAsync();
         StoreView third = await NextAsync();
 
-        Assert.Equal(["f/a=1 f/b=1", "f/b=1 f/c=2", "f/b=3 f/c=3"], new[] { first, second, third }
-            .Select(view => string.Join(' ', view.Values.Select(entry => $"{entry.Key}={entry.Value}"))));
+        Assert.Equal(
+            ["f/a=1 f/b=1", "f/b=1 f/c=2", "f/b=3 f/c=3"],
+            new[] { first, second, third }.Select(view =>
+                string.Join(' ', view.Values.Select(entry => $"{entry.Key}={entry.Value}"))
+            )
+        );
         Assert.Equal(["Put f/c", "Delete f/a"], second.Changes.Select(change => $"{change.Kind} {change.Entry.Key}"));
 
-        async Task<StoreView> NextAsync() => await views.MoveNextAsync() ? views.Current : throw new InvalidOperationException("The views ended.");
+        async Task<StoreView> NextAsync() =>
+            await views.MoveNextAsync() ? views.Current : throw new InvalidOperationException("The views ended.");
     }
 
     [Fact]
@@ -159,17 +186,23 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
 
         Assert.Equal(2, (await own.PutAsync("session", "2")).Version);
 
-        async Task<long[]> SessionsAsync() => [.. (await _store.Leases.ListAsync()).Where(one => one.Ttl == TimeSpan.FromMinutes(10)).Select(one => one.Id)];
+        async Task<long[]> SessionsAsync() =>
+            [
+                .. (await _store.Leases.ListAsync())
+                    .Where(one => one.Ttl == TimeSpan.FromMinutes(10))
+                    .Select(one => one.Id),
+            ];
     }
 
     [Fact]
-    public Task Calls_BlockingOnAContextThatRunsNothing_DoNotDeadlock() => BlockedContext.RunAsync(() =>
-    {
-        using RaftStoreClient client = node.Connect();
-        client.UpdateAsync("blocking", Json.Default.Int32, n => n + 1).Wait();
-        client.Locks.AcquireAsync("blocking").Result.DisposeAsync().AsTask().Wait();
-        Assert.Single(client.FollowAsync("blocking").ToBlockingEnumerable().First());
-    });
+    public Task Calls_BlockingOnAContextThatRunsNothing_DoNotDeadlock() =>
+        BlockedContext.RunAsync(() =>
+        {
+            using RaftStoreClient client = node.Connect();
+            client.UpdateAsync("blocking", Json.Default.Int32, n => n + 1).Wait();
+            client.Locks.AcquireAsync("blocking").Result.DisposeAsync().AsTask().Wait();
+            Assert.Single(client.FollowAsync("blocking").ToBlockingEnumerable().First());
+        });
 
     public sealed class Node : IAsyncLifetime
     {
@@ -179,12 +212,13 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
 
         public NodeClient Http => _cluster.Nodes[0].Http;
 
-        public RaftStoreClient Connect(Action<RaftStoreClientOptions>? configure = null) => Clients.Default([new(_cluster.Nodes[0].ClientAddress)], options =>
-        {
-            (options.ClusterId, options.DiscoverMembers) = (null, true);
-            options.ApplyConnectionString(_cluster.RootLogin);
-            configure?.Invoke(options);
-        });
+        public RaftStoreClient Connect(Action<RaftStoreClientOptions>? configure = null) =>
+            Clients.Default([new(_cluster.Nodes[0].ClientAddress)], options =>
+            {
+                (options.ClusterId, options.DiscoverMembers) = (null, true);
+                options.ApplyConnectionString(_cluster.RootLogin);
+                configure?.Invoke(options);
+            });
 
         public async ValueTask InitializeAsync()
         {

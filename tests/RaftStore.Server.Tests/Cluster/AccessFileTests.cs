@@ -2,7 +2,9 @@ using System.Text.Json.Nodes;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary><c>kvctl issuer</c>, <c>kvctl auth export</c> and <c>kvctl auth apply</c>, with TLS and through a follower.</summary>
+/// <summary>
+/// <c>kvctl issuer</c>, <c>kvctl auth export</c> and <c>kvctl auth apply</c>, with TLS and through a follower.
+/// </summary>
 public sealed class AccessFileTests : IAsyncLifetime
 {
     private const string Root = """{"name":"root","roles":["root"]}""";
@@ -28,29 +30,57 @@ public sealed class AccessFileTests : IAsyncLifetime
     }
 
     [Fact]
-    public Task UserDelete_NameThatNoUrlCanHold_IsRefusedWithTheWayOut() => ExpectAsync(2, "delete it with etcdctl", "user", "delete", "..");
+    public Task UserDelete_NameThatNoUrlCanHold_IsRefusedWithTheWayOut() =>
+        ExpectAsync(2, "delete it with etcdctl", "user", "delete", "..");
 
     [Fact]
     public async Task IssuerMap_EarlierRuleMatchesAllItsTokens_Warns()
     {
-        await ExpectAsync(0, "changes made", "auth", "apply", Write("""{"users":[{"name":"web","roles":[]},{"name":"admin","roles":[]}]}"""));
+        await ExpectAsync(
+            0,
+            "changes made",
+            "auth",
+            "apply",
+            Write("""{"users":[{"name":"web","roles":[]},{"name":"admin","roles":[]}]}""")
+        );
         await ExpectAsync(0, "ci saved", "issuer", "add", "ci", "--issuer", _issuer.Url, "--audience", "raftstore");
         await MapAsync("web", "/sub=web*", "/ref=main");
 
         Assert.DoesNotContain("never applies", await MapAsync("admin", "/sub=web-admin"));
         Assert.DoesNotContain("never applies", await MapAsync("admin", "/sub=w*", "/ref=main"));
-        Assert.Contains("Rule 4 of the issuer ci never applies, because rule 1 ", await MapAsync("admin", "/sub=web-1*", "/ref=main", "/job=a"));
+        Assert.Contains(
+            "Rule 4 of the issuer ci never applies, because rule 1 ",
+            await MapAsync("admin", "/sub=web-1*", "/ref=main", "/job=a")
+        );
 
-        Task<string> MapAsync(string user, params string[] claims) => ExpectAsync(0, "ci saved", ["issuer", "map", "ci", "--user", user, "--claim", .. claims]);
+        Task<string> MapAsync(string user, params string[] claims) =>
+            ExpectAsync(0, "ci saved", ["issuer", "map", "ci", "--user", user, "--claim", .. claims]);
     }
 
     [Fact]
     public async Task Issuer_AddedAndMapped_LogsInUntilItsRuleIsRemoved()
     {
-        await ExpectAsync(0, "changes made", "auth", "apply", Write($$"""{"roles":[{{Shop}}],"users":[{"name":"web","roles":["shop"]}]}"""));
+        await ExpectAsync(
+            0,
+            "changes made",
+            "auth",
+            "apply",
+            Write($$"""{"roles":[{{Shop}}],"users":[{"name":"web","roles":["shop"]}]}""")
+        );
         await ExpectAsync(0, "ci saved", "issuer", "add", "ci", "--issuer", _issuer.Url, "--audience", "raftstore");
         await ExpectAsync(1, "does not exist", "issuer", "map", "ci", "--claim", "/sub=web*", "--user", "nobody");
-        await ExpectAsync(0, "ci saved", "issuer", "map", "ci", "--claim", "/sub=web*", "/aud=raftstore", "--user", "web");
+        await ExpectAsync(
+            0,
+            "ci saved",
+            "issuer",
+            "map",
+            "ci",
+            "--claim",
+            "/sub=web*",
+            "/aud=raftstore",
+            "--user",
+            "web"
+        );
         await ExpectAsync(0, "rule 1    /aud=raftstore and /sub=web* -> user web", "issuer", "list");
         string token = _issuer.Sign("web-1", DateTimeOffset.UtcNow.AddHours(1));
         string[] put = ["put", "shop/k", "v", "--token-file", Write(token), .. Connection];
@@ -67,11 +97,13 @@ public sealed class AccessFileTests : IAsyncLifetime
     [Fact]
     public async Task File_Applied_IsOneChangeThatExportsTheSame()
     {
-        string file = Write($$"""
+        string file = Write(
+            $$"""
             {"roles":[{{Shop}}],"users":[{{Root}},{"name":"web","roles":["shop"]}],
              "issuers":[{"name":"ci","issuer":"https://ci.example","audiences":["raftstore"],"jwks":{{_issuer.KeySet}},
                          "rules":[{"claims":{"/sub":"web"},"user":"web"}]}]}
-            """);
+            """
+        );
         await ExpectAsync(0, "", "user", "add", "old", "--no-password");
         string before = await ExpectAsync(0, "old", "auth", "export");
         long revision = await RevisionAsync();
@@ -82,9 +114,16 @@ public sealed class AccessFileTests : IAsyncLifetime
 
         Assert.Equal(revision + 1, await RevisionAsync());
         string exported = await ExpectAsync(0, "", "auth", "export");
-        Assert.Equal(["root", "web"], JsonNode.Parse(exported)!["users"]!.AsArray().Select(user => (string?)user!["name"]));
+        Assert.Equal(
+            ["root", "web"],
+            JsonNode.Parse(exported)!["users"]!.AsArray().Select(user => (string?)user!["name"])
+        );
         await ExpectAsync(0, "nothing to change", "auth", "apply", Write(exported), "--prune");
-        await _follower.Http.ExpectOkAsync(HttpMethod.Post, "/v1/auth/login", """{"user":"root","password":"secret"}""");
+        await _follower.Http.ExpectOkAsync(
+            HttpMethod.Post,
+            "/v1/auth/login",
+            """{"user":"root","password":"secret"}"""
+        );
     }
 
     [Fact]
@@ -103,10 +142,18 @@ public sealed class AccessFileTests : IAsyncLifetime
     {
         await ExpectAsync(0, "", "user", "add", "ci", "--no-password");
 
-        await ExpectAsync(0, "ci has no password yet", "auth", "apply", Write($$"""
-            {"roles":[{{Shop}}],"users":[{"name":"ci","roles":[],"hasPassword":true}],
-             "issuers":[{"name":"co","issuer":"{{_issuer.Url}}","audiences":["raftstore"],"clientId":"ui","rules":[{"claims":{"/sub":"a"},"roles":["shop"]}]}]}
-            """));
+        await ExpectAsync(
+            0,
+            "ci has no password yet",
+            "auth",
+            "apply",
+            Write(
+                $$"""
+                {"roles":[{{Shop}}],"users":[{"name":"ci","roles":[],"hasPassword":true}],
+                 "issuers":[{"name":"co","issuer":"{{_issuer.Url}}","audiences":["raftstore"],"clientId":"ui","rules":[{"claims":{"/sub":"a"},"roles":["shop"]}]}]}
+                """
+            )
+        );
 
         await ExpectAsync(3, "kvctl issuer unmap", "role", "delete", "shop");
         await ExpectAsync(2, "not only dots", "token", "create", "..", "--role", "root");
@@ -119,11 +166,40 @@ public sealed class AccessFileTests : IAsyncLifetime
 
         await ExpectAsync(3, "", "auth", "apply", Write($$"""{"roles":[{{Shop}}]}"""), "--prune");
         await ExpectAsync(3, "", "auth", "apply", Write("""{"users":[{"name":"root","roles":[]}]}"""), "--dry-run");
-        await ExpectAsync(3, "", "auth", "apply", Write("""{"users":[{"name":"Root","roles":["root"],"hasPassword":true}]}"""), "--prune");
-        await ExpectAsync(1, "typo", "auth", "apply", Write($$"""{"roles":[{{Shop}}],"users":[{"name":"web","roles":["typo"]}]}"""));
+        await ExpectAsync(
+            3,
+            "",
+            "auth",
+            "apply",
+            Write("""{"users":[{"name":"Root","roles":["root"],"hasPassword":true}]}"""),
+            "--prune"
+        );
+        await ExpectAsync(
+            1,
+            "typo",
+            "auth",
+            "apply",
+            Write($$"""{"roles":[{{Shop}}],"users":[{"name":"web","roles":["typo"]}]}""")
+        );
         await ExpectAsync(2, "a field is unknown", "auth", "apply", Write("""{"rolls":[]}"""));
-        await ExpectAsync(2, "audience", "auth", "apply", Write("""{"issuers":[{"name":"ci","issuer":"https://ci.example"}]}"""));
-        await ExpectAsync(2, "https://", "issuer", "add", "ci", "--issuer", "http://ci.example", "--audience", "raftstore");
+        await ExpectAsync(
+            2,
+            "audience",
+            "auth",
+            "apply",
+            Write("""{"issuers":[{"name":"ci","issuer":"https://ci.example"}]}""")
+        );
+        await ExpectAsync(
+            2,
+            "https://",
+            "issuer",
+            "add",
+            "ci",
+            "--issuer",
+            "http://ci.example",
+            "--audience",
+            "raftstore"
+        );
 
         Assert.Equal(revision, await RevisionAsync());
     }
@@ -133,14 +209,22 @@ public sealed class AccessFileTests : IAsyncLifetime
     {
         await ExpectAsync(0, "off", "auth", "disable");
 
-        await ExpectAsync(7, "is not known", "auth", "enable", "--token-file", Write(_issuer.Sign("web", DateTimeOffset.UtcNow.AddHours(1))));
+        await ExpectAsync(
+            7,
+            "is not known",
+            "auth",
+            "enable",
+            "--token-file",
+            Write(_issuer.Sign("web", DateTimeOffset.UtcNow.AddHours(1)))
+        );
 
         await ExpectAsync(0, "off", "auth", "status");
     }
 
     private string[] Connection => ["--endpoints", _follower.ClientAddress, "--cacert", _cluster.Certificates!.CaFile];
 
-    private async Task<long> RevisionAsync() => (await _follower.Http.JsonAsync("/v1/auth/issuers"))!.Value.Number("revision");
+    private async Task<long> RevisionAsync() =>
+        (await _follower.Http.JsonAsync("/v1/auth/issuers"))!.Value.Number("revision");
 
     private string Write(string text)
     {
@@ -151,9 +235,18 @@ public sealed class AccessFileTests : IAsyncLifetime
 
     private async Task<string> ExpectAsync(int code, string phrase, params string[] arguments)
     {
-        (int Code, string Output) result =
-            await InProcessKvctl.RunAsync([.. arguments, .. Connection, "--cert", $"{_cluster.RootFiles}.crt", "--key", $"{_cluster.RootFiles}.key"]);
-        Assert.True(result.Code == code && result.Output.Contains(phrase), $"kvctl {string.Join(' ', arguments)} exited with {result.Code}: {result.Output}");
+        (int Code, string Output) result = await InProcessKvctl.RunAsync([
+            .. arguments,
+            .. Connection,
+            "--cert",
+            $"{_cluster.RootFiles}.crt",
+            "--key",
+            $"{_cluster.RootFiles}.key",
+        ]);
+        Assert.True(
+            result.Code == code && result.Output.Contains(phrase),
+            $"kvctl {string.Join(' ', arguments)} exited with {result.Code}: {result.Output}"
+        );
         return result.Output;
     }
 }

@@ -56,10 +56,17 @@ public sealed class BadInputTests(SharedCluster shared) : IClassFixture<SharedCl
         string peer = $"127.0.0.1:{Ports.Next()}";
 
         // It claims to be bootstrapping a cluster with two of the nodes, which belong to another one.
-        using var foreign = Launchers.Any.Start(
-        [
-            "--name", "n9", "--data", Path.Combine(cluster.Directory, "n9"), "--listen", $"http://127.0.0.1:{Ports.Next()}", "--peer-listen", peer,
-            "--cluster", $"n9={peer},{cluster.InitialMembers}",
+        using var foreign = Launchers.Any.Start([
+            "--name",
+            "n9",
+            "--data",
+            Path.Combine(cluster.Directory, "n9"),
+            "--listen",
+            $"http://127.0.0.1:{Ports.Next()}",
+            "--peer-listen",
+            peer,
+            "--cluster",
+            $"n9={peer},{cluster.InitialMembers}",
         ]);
         for (int i = 0; i < 100; i++)
         {
@@ -119,8 +126,7 @@ public sealed class BadInputTests(SharedCluster shared) : IClassFixture<SharedCl
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(IPAddress.Loopback, port);
-        string head =
-            $"PUT /v1/kv/big HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nContent-Length: {body.Length}\r\n\r\n";
+        string head = $"PUT /v1/kv/big HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nContent-Length: {body.Length}\r\n\r\n";
         await socket.SendAsync(Encoding.ASCII.GetBytes(head));
         byte[] response = new byte[4096];
         Task<int> receiving = socket.ReceiveAsync(response);

@@ -2,7 +2,9 @@ using System.Text.Json;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Initial members with empty directories form one cluster, and what one node accepts, every node has.</summary>
+/// <summary>
+/// Initial members with empty directories form one cluster, and what one node accepts, every node has.
+/// </summary>
 public sealed class BootstrapTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     [Theory]
@@ -20,11 +22,14 @@ public sealed class BootstrapTests(SharedCluster shared) : IClassFixture<SharedC
             await cluster.HoldsAsync($"{node.Name} names the leader", async () =>
             {
                 view = await node.Http.JsonAsync("/v1/cluster") ?? default;
-                return view.ValueKind == JsonValueKind.Object && view.Text("leader") == (await cluster.LeaderAsync()).Name;
+                return view.ValueKind == JsonValueKind.Object
+                    && view.Text("leader") == (await cluster.LeaderAsync()).Name;
             });
             clusterIds.Add(view.Text("clusterId"));
-            Assert.Equal(cluster.Nodes.Select(member => member.Name),
-                view.Items("members").Select(member => member.Text("name")));
+            Assert.Equal(
+                cluster.Nodes.Select(member => member.Name),
+                view.Items("members").Select(member => member.Text("name"))
+            );
         }
 
         Assert.Single(clusterIds);
@@ -37,8 +42,10 @@ public sealed class BootstrapTests(SharedCluster shared) : IClassFixture<SharedC
         cluster.Nodes[0].Start();
         cluster.Nodes[1].Start();
 
-        await cluster.HoldsAsync("the first initial member is alive", async () => (await cluster.Nodes[0].Http.JsonAsync("/v1/status")) is not null
-            || (await cluster.Nodes[0].Http.PutAsync("k", "v")).Status == 503);
+        await cluster.HoldsAsync("the first initial member is alive", async () =>
+            (await cluster.Nodes[0].Http.JsonAsync("/v1/status")) is not null
+            || (await cluster.Nodes[0].Http.PutAsync("k", "v")).Status == 503
+        );
         NodeResponse write = await cluster.Nodes[0].Http.PutAsync("k", "early");
         Assert.Equal((Outcome.NotApplied, 503), (write.Outcome, write.Status));
 
@@ -57,7 +64,10 @@ public sealed class BootstrapTests(SharedCluster shared) : IClassFixture<SharedC
             await cluster.PutAsync(writer, $"by/{writer.Name}", $"written through {writer.Name}");
             foreach (TestNode reader in cluster.Nodes)
             {
-                Assert.Equal($"written through {writer.Name}", (await cluster.GetAsync(reader, $"by/{writer.Name}")).Value);
+                Assert.Equal(
+                    $"written through {writer.Name}",
+                    (await cluster.GetAsync(reader, $"by/{writer.Name}")).Value
+                );
             }
         }
     }

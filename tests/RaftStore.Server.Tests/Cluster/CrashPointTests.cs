@@ -2,8 +2,10 @@ using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Uses strace to kill a process (SIGKILL) just before one of its disk calls, again and again on one directory, each time at another call.
-/// What the process has written stays in the page cache; the simulator tests power cuts.</summary>
+/// <summary>
+/// Uses strace to kill a process (SIGKILL) just before one of its disk calls, again and again on one directory, each
+/// time at another call. What the process has written stays in the page cache; the simulator tests power cuts.
+/// </summary>
 [Trait("Category", "Extended")]
 public sealed class CrashPointTests
 {
@@ -14,14 +16,35 @@ public sealed class CrashPointTests
 
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
 
-    // Which call, and the number of that call on one thread. The first ones form the node, before anything can be written. Then come those of the
-    // log, which fills each new segment with zeros in 64 writes and syncs, then those of snapshots and restarts. Two runs never reach their call:
-    // however slow the machine, they write enough for a snapshot, and the second compacts what the first has written.
+    // Which call, and the number of that call on one thread. The first ones form the node, before anything can be
+    // written. Then come those of the log, which fills each new segment with zeros in 64 writes and syncs, then those
+    // of snapshots and restarts. Two runs never reach their call: however slow the machine, they write enough for a
+    // snapshot, and the second compacts what the first has written.
     private static readonly (string Call, int Count)[] Points =
     [
-        ("mkdir", 1), ("mkdir", 3), ("rename", 1), ("rename", 2), ("rename", 3), ("fsync", 2), ("fsync", 5), ("fdatasync", 3),
-        ("pwrite64", 2), ("fdatasync", 2), ("fdatasync", 40), ("fdatasync", Never), ("rename", 1), ("pwrite64", 30), ("fsync", 1), ("fsync", 2), ("fsync", 3),
-        ("rename", 1), ("fdatasync", Never), ("unlink", 1), ("fdatasync", 1), ("pwrite64", 3), ("fdatasync", 6),
+        ("mkdir", 1),
+        ("mkdir", 3),
+        ("rename", 1),
+        ("rename", 2),
+        ("rename", 3),
+        ("fsync", 2),
+        ("fsync", 5),
+        ("fdatasync", 3),
+        ("pwrite64", 2),
+        ("fdatasync", 2),
+        ("fdatasync", 40),
+        ("fdatasync", Never),
+        ("rename", 1),
+        ("pwrite64", 30),
+        ("fsync", 1),
+        ("fsync", 2),
+        ("fsync", 3),
+        ("rename", 1),
+        ("fdatasync", Never),
+        ("unlink", 1),
+        ("fdatasync", 1),
+        ("pwrite64", 3),
+        ("fdatasync", 6),
     ];
 
     [Fact]
@@ -35,8 +58,20 @@ public sealed class CrashPointTests
         foreach ((string call, int count) in Points)
         {
             // With its diagnostics on, the runtime creates and deletes files of its own.
-            node.Start(["env", "DOTNET_EnableDiagnostics=0", "strace", "-D", "-f", "-q", "-o", "/dev/null", "-e", $"trace={call}", "-e",
-                $"inject={call}:signal=SIGKILL:when={count}"]);
+            node.Start([
+                "env",
+                "DOTNET_EnableDiagnostics=0",
+                "strace",
+                "-D",
+                "-f",
+                "-q",
+                "-o",
+                "/dev/null",
+                "-e",
+                $"trace={call}",
+                "-e",
+                $"inject={call}:signal=SIGKILL:when={count}",
+            ]);
             await LiveAsync(cluster, history, $"{call}{count}");
             killed += await EndAsync(node) ? 1 : 0;
         }
@@ -47,16 +82,29 @@ public sealed class CrashPointTests
 
         IReadOnlyList<string> violations = history.FindViolations();
         Assert.True(violations.Count == 0, $"{string.Join('\n', violations)}\n{cluster.Logs}");
-        Assert.True(killed >= Points.Length / 2, $"only {killed} lives ended at the call that was meant: the others had none");
-        Assert.True(await TestCluster.StatusNumberAsync(node, "snapshotIndex") > 0, "no process got as far as a snapshot");
-        Assert.True(await TestCluster.StatusNumberAsync(node, "compactedRevision") > 0, "no process got as far as a compaction");
+        Assert.True(
+            killed >= Points.Length / 2,
+            $"only {killed} lives ended at the call that was meant: the others had none"
+        );
+        Assert.True(
+            await TestCluster.StatusNumberAsync(node, "snapshotIndex") > 0,
+            "no process got as far as a snapshot"
+        );
+        Assert.True(
+            await TestCluster.StatusNumberAsync(node, "compactedRevision") > 0,
+            "no process got as far as a compaction"
+        );
     }
 
     /// <summary>Checks the data, compacts, and writes, until finished or until the process is dead.</summary>
     private static async Task LiveAsync(TestCluster cluster, AcknowledgedHistory history, string life)
     {
         TestNode node = cluster.Nodes[0];
-        await cluster.HoldsAsync($"it serves, or ended, in its life {life}", async () => node.Process.HasExited || await node.Http.IsReadyAsync(), Deadline);
+        await cluster.HoldsAsync(
+            $"it serves, or ended, in its life {life}",
+            async () => node.Process.HasExited || await node.Http.IsReadyAsync(),
+            Deadline
+        );
         await ReadAllAsync(node, history);
         long revision = await TestCluster.StatusNumberAsync(node, "revision");
         if (revision > 1)
@@ -67,7 +115,8 @@ public sealed class CrashPointTests
         for (int round = 0; round < Rounds && !node.Process.HasExited; round++)
         {
             await Task.WhenAll(
-                Enumerable.Range(0, Keys).Select(key => WriteAsync(node, history, key, $"{life}.{round}.{key}")));
+                Enumerable.Range(0, Keys).Select(key => WriteAsync(node, history, key, $"{life}.{round}.{key}"))
+            );
         }
     }
 

@@ -26,20 +26,26 @@ public sealed class DataDirectoryTests
         await cluster.PutAsync(other, "k", "v2");
     }
 
-    // Only the current leader knows what it told the node. If there is another leader by the time the copy starts, there is nothing to notice, and
-    // the test tries again.
+    // Only the current leader knows what it told the node. If there is another leader by the time the copy starts,
+    // there is nothing to notice, and the test tries again.
     [Fact]
     public async Task Directory_RestoredFromAnOlderCopy_IsRefused()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode restored = await cluster.FollowerAsync();
         TestNode other = cluster.Nodes.First(node => node != restored);
-        await cluster.HoldsAsync("an older copy is noticed", async () =>
-        {
-            long term = await StartFromOlderCopyAsync(cluster, restored, other);
-            await cluster.HoldsAsync("it ends, or another leads", async () => !restored.IsRunning || await cluster.TermAsync() > term);
-            return !restored.IsRunning;
-        }, TimeSpan.FromMinutes(10));
+        await cluster.HoldsAsync(
+            "an older copy is noticed",
+            async () =>
+            {
+                long term = await StartFromOlderCopyAsync(cluster, restored, other);
+                await cluster.HoldsAsync("it ends, or another leads", async () =>
+                    !restored.IsRunning || await cluster.TermAsync() > term
+                );
+                return !restored.IsRunning;
+            },
+            TimeSpan.FromMinutes(10)
+        );
 
         Assert.Equal(3, await restored.Server.ExitCodeAsync());
         string lastLine = LastLine(restored.Server.Output);
@@ -65,7 +71,16 @@ public sealed class DataDirectoryTests
         TestNode node = cluster.Nodes[0];
         await node.StopAsync();
 
-        using var other = Launchers.Any.Start(["--name", "other", "--data", node.DataPath, "--listen", node.ClientAddress, "--peer-listen", node.PeerAddress]);
+        using var other = Launchers.Any.Start([
+            "--name",
+            "other",
+            "--data",
+            node.DataPath,
+            "--listen",
+            node.ClientAddress,
+            "--peer-listen",
+            node.PeerAddress,
+        ]);
 
         Assert.Equal(3, await other.ExitCodeAsync());
         Assert.Contains(node.DataPath, LastLine(other.Output));
@@ -77,8 +92,16 @@ public sealed class DataDirectoryTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
 
-        using var second = Launchers.Any.Start(
-            ["--name", node.Name, "--data", node.DataPath, "--listen", $"http://127.0.0.1:{Ports.Next()}", "--peer-listen", $"127.0.0.1:{Ports.Next()}"]);
+        using var second = Launchers.Any.Start([
+            "--name",
+            node.Name,
+            "--data",
+            node.DataPath,
+            "--listen",
+            $"http://127.0.0.1:{Ports.Next()}",
+            "--peer-listen",
+            $"127.0.0.1:{Ports.Next()}",
+        ]);
 
         Assert.Equal(3, await second.ExitCodeAsync());
         Assert.Contains(node.DataPath, LastLine(second.Output));
@@ -132,7 +155,9 @@ public sealed class DataDirectoryTests
             await cluster.PutAsync(other, $"k{i}", $"needle number {i} in the log");
         }
 
-        await cluster.HoldsAsync($"{damaged.Name} has the last write", async () => (await damaged.Http.GetAsync("k19", "stale")).Value is not null);
+        await cluster.HoldsAsync($"{damaged.Name} has the last write", async () =>
+            (await damaged.Http.GetAsync("k19", "stale")).Value is not null
+        );
         damaged.Kill();
         (string file, long offset) = Find(Path.Combine(damaged.DataPath, "wal"), "needle number 3 in");
         Flip(file, offset);
@@ -143,7 +168,10 @@ public sealed class DataDirectoryTests
         Assert.Equal("needle number 3 in the log", (await cluster.GetAsync(other, "k3")).Value);
     }
 
-    /// <summary>Copies a node's directory, lets the node acknowledge something that the copy does not have, and starts it from the copy.</summary>
+    /// <summary>
+    /// Copies a node's directory, lets the node acknowledge something that the copy does not have, and starts it from
+    /// the copy.
+    /// </summary>
     /// <returns>The term of the leader that received that acknowledgement, and remembers it while it leads.</returns>
     private static async Task<long> StartFromOlderCopyAsync(TestCluster cluster, TestNode restored, TestNode other)
     {
@@ -160,8 +188,9 @@ public sealed class DataDirectoryTests
         await cluster.AllReadyAsync();
         await cluster.PutAsync(other, "k", Guid.NewGuid().ToString());
         long? term = null;
-        await cluster.HoldsAsync("the leader knows that it has the write",
-            async () => (term = await TermInWhichItIsUpToDateAsync(cluster, restored)) is not null);
+        await cluster.HoldsAsync("the leader knows that it has the write", async () =>
+            (term = await TermInWhichItIsUpToDateAsync(cluster, restored)) is not null
+        );
         restored.Kill();
         Directory.Delete(restored.DataPath, recursive: true);
         Directory.Move(copy, restored.DataPath);
@@ -177,7 +206,9 @@ public sealed class DataDirectoryTests
         }
 
         JsonElement member = view.Items("members").Single(member => member.Text("name") == node.Name);
-        bool knows = member.TryGetProperty("matchIndex", out JsonElement match) && match.GetInt64() >= view.Number("commitIndex");
+        bool knows =
+            member.TryGetProperty("matchIndex", out JsonElement match)
+            && match.GetInt64() >= view.Number("commitIndex");
         return knows ? view.Number("term") : null;
     }
 

@@ -3,7 +3,10 @@ using RaftStore.Testing;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>A node with its own address, which gets a DNS name instead of a list of initial members. It also gets the cluster's extra arguments.</summary>
+/// <summary>
+/// A node with its own address, which gets a DNS name instead of a list of initial members. It also gets the cluster's
+/// extra arguments.
+/// </summary>
 internal sealed class DiscoveringNode : IDisposable
 {
     public const string DnsName = "raftstore.test";
@@ -12,10 +15,20 @@ internal sealed class DiscoveringNode : IDisposable
     private readonly string[] _arguments;
     private IRunningProgram? _server;
 
-    /// <param name="certificates">The CA for clients and peers; null for no TLS. The node is the user <see cref="Host"/>, and <see cref="Http"/> is
-    /// root.</param>
-    public DiscoveringNode(TestCluster cluster, string name, int host, int peerPort, DnsResponder dns, int expect, string? directory = null,
-        RaftStoreTestCertificates? certificates = null)
+    /// <param name="certificates">
+    /// The CA for clients and peers; null for no TLS. The node is the user <see cref="Host"/>, and <see cref="Http"/>
+    /// is root.
+    /// </param>
+    public DiscoveringNode(
+        TestCluster cluster,
+        string name,
+        int host,
+        int peerPort,
+        DnsResponder dns,
+        int expect,
+        string? directory = null,
+        RaftStoreTestCertificates? certificates = null
+    )
     {
         _launcher = cluster.Launcher;
         Name = name;
@@ -25,16 +38,38 @@ internal sealed class DiscoveringNode : IDisposable
         Http = new NodeClient(client, certificates?.ClientOptions("root"));
         _arguments =
         [
-            "--name", name, "--data", Path.Combine(cluster.Directory, directory ?? name), "--listen", client, "--peer-listen", PeerAddress,
-            "--discover", $"dns://{DnsName}:{peerPort}?server={dns.EndPoint}", "--bootstrap-expect", expect.ToString(), .. cluster.ExtraArguments,
+            "--name",
+            name,
+            "--data",
+            Path.Combine(cluster.Directory, directory ?? name),
+            "--listen",
+            client,
+            "--peer-listen",
+            PeerAddress,
+            "--discover",
+            $"dns://{DnsName}:{peerPort}?server={dns.EndPoint}",
+            "--bootstrap-expect",
+            expect.ToString(),
+            .. cluster.ExtraArguments,
         ];
         if (certificates is not null)
         {
             TlsPaths tls = certificates.IssueFiles(directory ?? name, Host);
             _arguments =
             [
-                .. _arguments, "--tls-cert", tls.Certificate, "--tls-key", tls.Key, "--tls-client-ca", certificates.CaFile,
-                "--peer-tls-cert", tls.Certificate, "--peer-tls-key", tls.Key, "--peer-tls-ca", certificates.CaFile,
+                .. _arguments,
+                "--tls-cert",
+                tls.Certificate,
+                "--tls-key",
+                tls.Key,
+                "--tls-client-ca",
+                certificates.CaFile,
+                "--peer-tls-cert",
+                tls.Certificate,
+                "--peer-tls-key",
+                tls.Key,
+                "--peer-tls-ca",
+                certificates.CaFile,
             ];
         }
     }

@@ -2,8 +2,10 @@ using System.Text.Json;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Nodes that find each other through DNS, and members that come back at new addresses. The test runs its own name server; the nodes use
-/// 127.0.0.1, 127.0.0.2 and so on, which all are this machine.</summary>
+/// <summary>
+/// Nodes that find each other through DNS, and members that come back at new addresses. The test runs its own name
+/// server; the nodes use 127.0.0.1, 127.0.0.2 and so on, which all are this machine.
+/// </summary>
 public sealed class DiscoveryTests
 {
     private const string Name = DiscoveringNode.DnsName;
@@ -14,13 +16,20 @@ public sealed class DiscoveryTests
         using DnsResponder dns = new();
         using TestCluster cluster = new(Launchers.Any, size: 0);
         int port = Ports.Next();
-        DiscoveringNode[] nodes = [.. Enumerable.Range(1, 4).Select(number => new DiscoveringNode(cluster, $"n{number}", host: number, port, dns, expect: 3))];
+        DiscoveringNode[] nodes =
+        [
+            .. Enumerable
+                .Range(1, 4)
+                .Select(number => new DiscoveringNode(cluster, $"n{number}", host: number, port, dns, expect: 3)),
+        ];
 
         // Two of three: no cluster is bootstrapped, and the log names the missing node.
         dns.Show(Name, nodes[0].Host, nodes[1].Host);
         nodes[0].Start();
         nodes[1].Start();
-        await cluster.HoldsAsync("it says that it found two", () => Task.FromResult(nodes[0].Output.Contains("found 2 of 3")));
+        await cluster.HoldsAsync("it says that it found two", () =>
+            Task.FromResult(nodes[0].Output.Contains("found 2 of 3"))
+        );
         Assert.False(await nodes[0].Http.IsReadyAsync());
 
         dns.Show(Name, [.. nodes.Take(3).Select(node => node.Host)]);
@@ -33,13 +42,23 @@ public sealed class DiscoveryTests
         nodes[3].Start();
         await AllReadyAsync(cluster, nodes);
         await cluster.HoldsAsync("kvctl says why the fourth waits", async () =>
-            (await ServerProcess.KvctlAsync("member", "list", "--endpoints", nodes[0].Http.Address)).Output.Contains("n4 waits as a spare"));
+            (await ServerProcess.KvctlAsync("member", "list", "--endpoints", nodes[0].Http.Address)).Output.Contains(
+                "n4 waits as a spare"
+            )
+        );
         Assert.Equal("learner", await RoleAsync(nodes[0], "n4"));
 
         // The spare forwards the change to the leader.
         await cluster.HoldsAsync("four voters are wanted", async () =>
-            (await nodes[3].Http.SendJsonAsync(HttpMethod.Patch, "/v1/cluster/settings", """{"voters":4}""")).Body.Contains("\"voters\":4"));
-        await cluster.HoldsAsync("the fourth has a vote", async () => await RoleAsync(nodes[0], "n4") == "voter", TimeSpan.FromMinutes(2));
+            (
+                await nodes[3].Http.SendJsonAsync(HttpMethod.Patch, "/v1/cluster/settings", """{"voters":4}""")
+            ).Body.Contains("\"voters\":4")
+        );
+        await cluster.HoldsAsync(
+            "the fourth has a vote",
+            async () => await RoleAsync(nodes[0], "n4") == "voter",
+            TimeSpan.FromMinutes(2)
+        );
         Assert.Equal(1, await CountClustersAsync(nodes));
 
         Dispose(nodes);
@@ -51,7 +70,12 @@ public sealed class DiscoveryTests
         using DnsResponder dns = new();
         using TestCluster cluster = new(Launchers.Any, size: 0, "--dead-member-timeout", "5s");
         int port = Ports.Next();
-        DiscoveringNode[] nodes = [.. Enumerable.Range(1, 4).Select(number => new DiscoveringNode(cluster, $"n{number}", host: number, port, dns, expect: 3))];
+        DiscoveringNode[] nodes =
+        [
+            .. Enumerable
+                .Range(1, 4)
+                .Select(number => new DiscoveringNode(cluster, $"n{number}", host: number, port, dns, expect: 3)),
+        ];
         dns.Show(Name, [.. nodes[..3].Select(node => node.Host)]);
         Array.ForEach(nodes[..3], node => node.Start());
         await AllReadyAsync(cluster, nodes[..3]);
@@ -73,7 +97,18 @@ public sealed class DiscoveryTests
         // The old members keep asking who is at the address of their missing voter.
         using TestCluster cluster = new(Launchers.Any, size: 0);
         DiscoveringNode[] nodes =
-            [.. Enumerable.Range(1, 3).Select(number => new DiscoveringNode(cluster, $"t{number}", host: number, old.Nodes[2].PeerPort, dns, expect: 3))];
+        [
+            .. Enumerable
+                .Range(1, 3)
+                .Select(number => new DiscoveringNode(
+                    cluster,
+                    $"t{number}",
+                    host: number,
+                    old.Nodes[2].PeerPort,
+                    dns,
+                    expect: 3
+                )),
+        ];
         dns.Show(Name, [.. nodes.Select(node => node.Host)]);
         nodes[0].Start();
         await nodes[0].Server.PrintsAsync("found 1 of 3");
@@ -102,8 +137,11 @@ public sealed class DiscoveryTests
         using TestNode again = new(cluster, moved.Name) { Joins = other.ClientAddress, DataPath = moved.DataPath };
         again.Start();
 
-        await cluster.HoldsAsync("the members have its new addresses",
-            async () => await AddressesAsync(other, moved.Name) == (again.PeerAddress, again.ClientAddress), TimeSpan.FromMinutes(1));
+        await cluster.HoldsAsync(
+            "the members have its new addresses",
+            async () => await AddressesAsync(other, moved.Name) == (again.PeerAddress, again.ClientAddress),
+            TimeSpan.FromMinutes(1)
+        );
         await cluster.HoldsAsync("it is ready", () => again.Http.IsReadyAsync());
         Assert.Equal("before", (await cluster.GetAsync(again, "k")).Value);
     }
@@ -121,7 +159,9 @@ public sealed class DiscoveryTests
         }
 
         await AllReadyAsync(cluster, before);
-        await cluster.HoldsAsync("a put succeeds", async () => (await before[0].Http.PutAsync("k", "kept")).Outcome == Outcome.Done);
+        await cluster.HoldsAsync("a put succeeds", async () =>
+            (await before[0].Http.PutAsync("k", "kept")).Outcome == Outcome.Done
+        );
         Dispose(before);
 
         DiscoveringNode[] after = Make(firstHost: 11);
@@ -133,12 +173,17 @@ public sealed class DiscoveryTests
 
         await AllReadyAsync(cluster, after);
         NodeResponse? response = null;
-        await cluster.HoldsAsync("a read succeeds", async () => (response = await after[2].Http.GetAsync("k")).Outcome == Outcome.Done);
+        await cluster.HoldsAsync("a read succeeds", async () =>
+            (response = await after[2].Http.GetAsync("k")).Outcome == Outcome.Done
+        );
         Assert.Equal("kept", response!.Value);
         foreach (DiscoveringNode node in after)
         {
-            await cluster.HoldsAsync($"the members know where {node.Name} is",
-                async () => (await AddressesAsync(after[0].Http, node.Name)).Peer == node.PeerAddress, TimeSpan.FromMinutes(1));
+            await cluster.HoldsAsync(
+                $"the members know where {node.Name} is",
+                async () => (await AddressesAsync(after[0].Http, node.Name)).Peer == node.PeerAddress,
+                TimeSpan.FromMinutes(1)
+            );
         }
 
         Dispose(after);
@@ -146,7 +191,12 @@ public sealed class DiscoveryTests
         DiscoveringNode[] Make(int firstHost)
         {
             int port = Ports.Next();
-            return [.. Enumerable.Range(0, 3).Select(i => new DiscoveringNode(cluster, $"n{i + 1}", firstHost + i, port, dns, expect: 3))];
+            return
+            [
+                .. Enumerable
+                    .Range(0, 3)
+                    .Select(i => new DiscoveringNode(cluster, $"n{i + 1}", firstHost + i, port, dns, expect: 3)),
+            ];
         }
     }
 
@@ -156,7 +206,11 @@ public sealed class DiscoveryTests
         using DnsResponder dns = new();
         using TestCluster cluster = new(Launchers.Any, size: 0);
         int port = Ports.Next();
-        DiscoveringNode[] nodes = [new(cluster, "n1", 1, port, dns, expect: 2), new(cluster, "n1", 2, port, dns, expect: 2, directory: "other")];
+        DiscoveringNode[] nodes =
+        [
+            new(cluster, "n1", 1, port, dns, expect: 2),
+            new(cluster, "n1", 2, port, dns, expect: 2, directory: "other"),
+        ];
         dns.Show(Name, [.. nodes.Select(node => node.Host)]);
         foreach (DiscoveringNode node in nodes)
         {
@@ -165,7 +219,9 @@ public sealed class DiscoveryTests
 
         foreach (DiscoveringNode node in nodes)
         {
-            await cluster.HoldsAsync("it says so", () => Task.FromResult(node.Output.Contains("two nodes call themselves n1")));
+            await cluster.HoldsAsync("it says so", () =>
+                Task.FromResult(node.Output.Contains("two nodes call themselves n1"))
+            );
         }
 
         Assert.False(await nodes[0].Http.IsReadyAsync());
@@ -176,8 +232,12 @@ public sealed class DiscoveryTests
     {
         foreach (DiscoveringNode node in nodes)
         {
-            await Eventually.HoldsAsync($"{node.Name} is ready", () => node.Http.IsReadyAsync(),
-                () => string.Join("\n\n", nodes.Select(one => one.Output)), TimeSpan.FromMinutes(2));
+            await Eventually.HoldsAsync(
+                $"{node.Name} is ready",
+                () => node.Http.IsReadyAsync(),
+                () => string.Join("\n\n", nodes.Select(one => one.Output)),
+                TimeSpan.FromMinutes(2)
+            );
         }
     }
 
@@ -192,19 +252,21 @@ public sealed class DiscoveryTests
         return ids.Count;
     }
 
-    private static async Task<string?> RoleAsync(DiscoveringNode asked, string name)
-        => (await MemberAsync(asked.Http, name))?.Text("role");
+    private static async Task<string?> RoleAsync(DiscoveringNode asked, string name) =>
+        (await MemberAsync(asked.Http, name))?.Text("role");
 
-    private static Task<(string? Peer, string? Client)> AddressesAsync(TestNode asked, string name) => AddressesAsync(asked.Http, name);
+    private static Task<(string? Peer, string? Client)> AddressesAsync(TestNode asked, string name) =>
+        AddressesAsync(asked.Http, name);
 
-    private static async Task<(string? Peer, string? Client)> AddressesAsync(NodeClient asked, string name)
-        => await MemberAsync(asked, name) is { } member ? (member.Text("peer"), member.Text("client")) : default;
+    private static async Task<(string? Peer, string? Client)> AddressesAsync(NodeClient asked, string name) =>
+        await MemberAsync(asked, name) is { } member ? (member.Text("peer"), member.Text("client")) : default;
 
-    private static async Task<JsonElement?> MemberAsync(NodeClient asked, string name)
-        => await asked.JsonAsync("/v1/cluster") is { } view
-            && view.Items("members")
-            .LastOrDefault(member => member.Text("name") == name) is { ValueKind: JsonValueKind.Object } found
-            ? found : null;
+    private static async Task<JsonElement?> MemberAsync(NodeClient asked, string name) =>
+        await asked.JsonAsync("/v1/cluster") is { } view
+        && view.Items("members").LastOrDefault(member => member.Text("name") == name)
+            is { ValueKind: JsonValueKind.Object } found
+            ? found
+            : null;
 
     private static void Dispose(DiscoveringNode[] nodes)
     {

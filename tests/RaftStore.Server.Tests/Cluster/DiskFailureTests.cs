@@ -14,10 +14,22 @@ public sealed class DiskFailureTests
         Requires.Strace();
         using var cluster = new TestCluster(1);
         TestNode node = cluster.Nodes[0];
-        // -D makes strace the child and the server the parent, so that the started process is the server itself. Calls are counted per thread:
-        // filling a segment with zeros takes 64 syncs, and after that the log's thread fails in the middle of writes.
+        // -D makes strace the child and the server the parent, so that the started process is the server itself. Calls
+        // are counted per thread: filling a segment with zeros takes 64 syncs, and after that the log's thread fails in
+        // the middle of writes.
         string trace = Path.Combine(cluster.Directory, "trace");
-        node.Start(["strace", "-D", "-f", "-q", "-o", trace, "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO:when=200+"]);
+        node.Start([
+            "strace",
+            "-D",
+            "-f",
+            "-q",
+            "-o",
+            trace,
+            "-e",
+            "trace=fdatasync",
+            "-e",
+            "inject=fdatasync:error=EIO:when=200+",
+        ]);
         await cluster.AllReadyAsync();
 
         var acknowledged = new List<(string Key, string Value)>();
@@ -52,9 +64,24 @@ public sealed class DiskFailureTests
         using var cluster = new TestCluster(1, "--enable-fault-injection");
         TestNode node = cluster.Nodes[0];
 
-        // The output goes to a process that never reads it. Each change of the faults prints a line, and the pipe holds 64 KiB.
-        node.Start(["sh", "-c", "\"$@\" 2>&1 | sleep 90 >/dev/null 2>&1", "sh", "strace", "--seccomp-bpf", "-f", "-q", "-o", "/dev/null",
-            "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO:when=400+"]);
+        // The output goes to a process that never reads it. Each change of the faults prints a line, and the pipe holds
+        // 64 KiB.
+        node.Start([
+            "sh",
+            "-c",
+            "\"$@\" 2>&1 | sleep 90 >/dev/null 2>&1",
+            "sh",
+            "strace",
+            "--seccomp-bpf",
+            "-f",
+            "-q",
+            "-o",
+            "/dev/null",
+            "-e",
+            "trace=fdatasync",
+            "-e",
+            "inject=fdatasync:error=EIO:when=400+",
+        ]);
         await cluster.AllReadyAsync();
         for (int i = 0; i < 1500; i++)
         {
@@ -66,7 +93,11 @@ public sealed class DiskFailureTests
             Assert.InRange(puts, 0, 2000);
         }
 
-        await cluster.HoldsAsync("it is gone", async () => (await node.Http.PutAsync("k", "v")).Outcome != Outcome.Done && !await IsAliveAsync(node), Deadline);
+        await cluster.HoldsAsync(
+            "it is gone",
+            async () => (await node.Http.PutAsync("k", "v")).Outcome != Outcome.Done && !await IsAliveAsync(node),
+            Deadline
+        );
     }
 
     [Fact]
@@ -76,7 +107,18 @@ public sealed class DiskFailureTests
         using var cluster = new TestCluster(3);
         string trace = Path.Combine(cluster.Directory, "trace");
         TestNode failing = cluster.Nodes[0];
-        failing.Start(["strace", "-D", "-f", "-q", "-o", trace, "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO:when=200+"]);
+        failing.Start([
+            "strace",
+            "-D",
+            "-f",
+            "-q",
+            "-o",
+            trace,
+            "-e",
+            "trace=fdatasync",
+            "-e",
+            "inject=fdatasync:error=EIO:when=200+",
+        ]);
         cluster.Nodes[1].Start();
         cluster.Nodes[2].Start();
         await cluster.AllReadyAsync();
@@ -106,12 +148,22 @@ public sealed class DiskFailureTests
         Requires.Strace();
         using var cluster = new TestCluster(1);
         TestNode node = cluster.Nodes[0];
-        node.Start(["strace", "-D", "-f", "-q", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=20s:when=200+"]);
+        node.Start([
+            "strace",
+            "-D",
+            "-f",
+            "-q",
+            "-o",
+            "/dev/null",
+            "-e",
+            "trace=fdatasync",
+            "-e",
+            "inject=fdatasync:delay_enter=20s:when=200+",
+        ]);
         await cluster.AllReadyAsync();
         int written = 0;
         for (; written < 10_000 && (await node.Http.PutAsync($"k{written}", "v")).Outcome == Outcome.Done; written++)
-        {
-        }
+        { }
 
         // The output ends with strace, which finishes its last delay first.
         node.Process.Signal(Signals.Terminate);

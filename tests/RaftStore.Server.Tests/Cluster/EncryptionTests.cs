@@ -68,7 +68,9 @@ public sealed class EncryptionTests : IDisposable
             Assert.Equal(3, await node.Server.ExitCodeAsync());
             using IRunningProgram recover = Launchers.Any.Start(["recover", "--data", node.DataPath, .. flags]);
             Assert.Equal(3, await recover.ExitCodeAsync());
-            Assert.All([node.Server.Output, recover.Output], output => Assert.Contains($"encrypted with the key {id}", output));
+            Assert.All([node.Server.Output, recover.Output], output =>
+                Assert.Contains($"encrypted with the key {id}", output)
+            );
             Assert.Equal(before, HashFiles(node.DataPath));
         }
 
@@ -91,7 +93,13 @@ public sealed class EncryptionTests : IDisposable
         node.Kill();
 
         await File.WriteAllLinesAsync(KeyFile, [NewKey(), old]);
-        using IRunningProgram recover = Launchers.Any.Start(["recover", "--data", node.DataPath, "--data-key-file", KeyFile]);
+        using IRunningProgram recover = Launchers.Any.Start([
+            "recover",
+            "--data",
+            node.DataPath,
+            "--data-key-file",
+            KeyFile,
+        ]);
         Assert.Equal(0, await recover.ExitCodeAsync());
         node.Start();
 
@@ -123,7 +131,11 @@ public sealed class EncryptionTests : IDisposable
     {
         for (int i = 0; i < 20; i++)
         {
-            await cluster.PutAsync(cluster.Nodes[0], $"{Known}/{round}/{i}", Known + Convert.ToBase64String(RandomNumberGenerator.GetBytes(6000)));
+            await cluster.PutAsync(
+                cluster.Nodes[0],
+                $"{Known}/{round}/{i}",
+                Known + Convert.ToBase64String(RandomNumberGenerator.GetBytes(6000))
+            );
         }
     }
 
@@ -133,13 +145,18 @@ public sealed class EncryptionTests : IDisposable
         {
             node.Kill();
             node.Start();
-            await cluster.HoldsAsync($"{node.Name} needs no old key", async () => await node.Http.IsReadyAsync() && await CountOldKeysAsync(node) == 0);
+            await cluster.HoldsAsync($"{node.Name} needs no old key", async () =>
+                await node.Http.IsReadyAsync() && await CountOldKeysAsync(node) == 0
+            );
         }
     }
 
     private static async Task<int?> CountOldKeysAsync(TestNode node) =>
-        await node.Http.JsonAsync("/v1/status") is { } status && status.TryGetProperty("dataKeys", out JsonElement keys)
-            && keys.TryGetProperty("old", out JsonElement old) ? old.GetArrayLength() : null;
+        await node.Http.JsonAsync("/v1/status") is { } status
+        && status.TryGetProperty("dataKeys", out JsonElement keys)
+        && keys.TryGetProperty("old", out JsonElement old)
+            ? old.GetArrayLength()
+            : null;
 
     private static async Task<string> SucceedAsync(params string[] arguments)
     {
@@ -148,12 +165,17 @@ public sealed class EncryptionTests : IDisposable
         return output;
     }
 
-    private static string[] FindReadable(string directory) => [.. FilesIn(directory).Where(file => Read(file).AsSpan().IndexOf("well-known"u8) >= 0)];
+    private static string[] FindReadable(string directory) =>
+        [.. FilesIn(directory).Where(file => Read(file).AsSpan().IndexOf("well-known"u8) >= 0)];
 
-    private static string[] HashFiles(string directory) => [.. FilesIn(directory).Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(Read(file)))}")];
+    private static string[] HashFiles(string directory) =>
+        [.. FilesIn(directory).Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(Read(file)))}")];
 
     private static IEnumerable<string> FilesIn(string directory) =>
-        Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Where(file => Path.GetFileName(file) != "LOCK").Order(StringComparer.Ordinal);
+        Directory
+            .GetFiles(directory, "*", SearchOption.AllDirectories)
+            .Where(file => Path.GetFileName(file) != "LOCK")
+            .Order(StringComparer.Ordinal);
 
     /// <summary>A running node may delete the file at any time.</summary>
     private static byte[] Read(string file)

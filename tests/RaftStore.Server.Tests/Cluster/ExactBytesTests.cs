@@ -18,7 +18,10 @@ public sealed class ExactBytesTests(SharedCluster shared) : IClassFixture<Shared
                 byte[] file = new byte[length];
                 random.NextBytes(file);
                 string path = $"/v1/kv/some%2Fkey%20{writer.Name}-{length}%ff";
-                using HttpResponseMessage stored = await http.PutAsync(writer.ClientAddress + path, new ByteArrayContent(file));
+                using HttpResponseMessage stored = await http.PutAsync(
+                    writer.ClientAddress + path,
+                    new ByteArrayContent(file)
+                );
                 Assert.Equal(HttpStatusCode.OK, stored.StatusCode);
 
                 foreach (TestNode reader in cluster.Nodes)
@@ -34,6 +37,9 @@ public sealed class ExactBytesTests(SharedCluster shared) : IClassFixture<Shared
     {
         TestCluster cluster = shared.Cluster;
 
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, File.GetUnixFileMode(cluster.Nodes[0].DataPath));
+        Assert.Equal(
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,
+            File.GetUnixFileMode(cluster.Nodes[0].DataPath)
+        );
     }
 }

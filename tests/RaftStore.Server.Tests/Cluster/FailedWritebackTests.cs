@@ -1,6 +1,8 @@
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>A real kernel after a failed write: it marks the pages as clean, and returns them until it drops them.</summary>
+/// <summary>
+/// A real kernel after a failed write: it marks the pages as clean, and returns them until it drops them.
+/// </summary>
 [Trait("Category", "Extended")]
 public sealed class FailedWritebackTests
 {
@@ -28,13 +30,13 @@ public sealed class FailedWritebackTests
         await cluster.AllReadyAsync();
         var acknowledged = new Dictionary<string, string>();
         await PutAsync("before");
-        await cluster.HoldsAsync("the next segment of the log is ready, so that the node changes no directory on the full disk",
-            () => Task.FromResult(Directory.GetFiles(Path.Combine(node.DataPath, "wal"), "*.wal").Length >= 2));
+        await cluster.HoldsAsync(
+            "the next segment of the log is ready, so that the node changes no directory on the full disk",
+            () => Task.FromResult(Directory.GetFiles(Path.Combine(node.DataPath, "wal"), "*.wal").Length >= 2)
+        );
 
         disk.UseUp();
-        for (int i = 0; i < 100 && await PutAsync($"full{i}"); i++)
-        {
-        }
+        for (int i = 0; i < 100 && await PutAsync($"full{i}"); i++) { }
 
         Assert.Equal(4, await node.Process.ExitCodeAsync());
         Assert.Contains("fdatasync", node.Process.Output.TrimEnd().Split('\n')[^1]);

@@ -44,10 +44,16 @@ public sealed class FailoverTests
         paused.Resume();
         NodeResponse response = await asked;
 
-        Assert.True(response.Outcome != Outcome.Done || (response.Value == "during the pause" && response.Revision >= written.Revision), $"{response}");
+        Assert.True(
+            response.Outcome != Outcome.Done
+                || (response.Value == "during the pause" && response.Revision >= written.Revision),
+            $"{response}"
+        );
         Assert.Equal("during the pause", (await cluster.GetAsync(paused, "k")).Value);
-        await cluster.HoldsAsync($"{paused.Name} follows, or was elected again", async () => await paused.Http.JsonAsync("/v1/status") is { } status
-            && (status.Text("role") == "follower" || status.Number("term") > term + 1));
+        await cluster.HoldsAsync($"{paused.Name} follows, or was elected again", async () =>
+            await paused.Http.JsonAsync("/v1/status") is { } status
+            && (status.Text("role") == "follower" || status.Number("term") > term + 1)
+        );
     }
 
     [Theory]
@@ -56,28 +62,37 @@ public sealed class FailoverTests
     public async Task Majority_Stopped_OnlyStaleReadsWork(bool hasUser)
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
-        await cluster.HoldsAsync("the user is saved",
-            async () => !hasUser || (await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Put, "/v1/auth/users/ada", """{"roles":[]}""")).Status == 200);
+        await cluster.HoldsAsync("the user is saved", async () =>
+            !hasUser
+            || (
+                await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Put, "/v1/auth/users/ada", """{"roles":[]}""")
+            ).Status == 200
+        );
         await cluster.PutAsync(cluster.Nodes[0], "k", "v");
         IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
         TestNode left = followers[0];
-        await cluster.HoldsAsync($"{left.Name} has applied the write", async () => (await left.Http.GetAsync("k", "stale")).Value == "v");
+        await cluster.HoldsAsync($"{left.Name} has applied the write", async () =>
+            (await left.Http.GetAsync("k", "stale")).Value == "v"
+        );
         foreach (TestNode node in cluster.Nodes.Where(node => node != left))
         {
             node.Kill();
         }
 
-        // It may have been elected between the two kills. Then it would accept the write, which could commit after the restart.
+        // It may have been elected between the two kills. Then it would accept the write, which could commit after the
+        // restart.
         await LooksForALeaderAsync();
-        await cluster.HoldsAsync("a write is refused as not applied",
-            async () => await left.Http.PutAsync("k", "lost") is { Outcome: Outcome.NotApplied, Status: 503 });
+        await cluster.HoldsAsync("a write is refused as not applied", async () =>
+            await left.Http.PutAsync("k", "lost") is { Outcome: Outcome.NotApplied, Status: 503 }
+        );
         NodeResponse read = await left.Http.GetAsync("k");
         NodeResponse stale = await left.Http.GetAsync("k", "stale");
 
         Assert.NotEqual(Outcome.Done, read.Outcome);
         Assert.Equal((200, "v"), (stale.Status, stale.Value));
 
-        // After a start, it does not know whether the others have turned on the permission checks. That matters once there are users.
+        // After a start, it does not know whether the others have turned on the permission checks. That matters once
+        // there are users.
         left.Kill();
         left.Start();
         await LooksForALeaderAsync();
@@ -91,8 +106,12 @@ public sealed class FailoverTests
         await cluster.AllReadyAsync();
         Assert.Equal("v", (await cluster.GetAsync(left, "k")).Value);
 
-        Task LooksForALeaderAsync() => cluster.HoldsAsync("it looks for a leader in vain",
-            async () => (await left.Http.JsonAsync("/v1/status"))?.ToString().Contains("candidate", StringComparison.OrdinalIgnoreCase) == true);
+        Task LooksForALeaderAsync() =>
+            cluster.HoldsAsync("it looks for a leader in vain", async () =>
+                (await left.Http.JsonAsync("/v1/status"))
+                    ?.ToString()
+                    .Contains("candidate", StringComparison.OrdinalIgnoreCase) == true
+            );
     }
 
     [Fact]
@@ -108,8 +127,12 @@ public sealed class FailoverTests
         NodeResponse write = await leader.Http.PutAsync("k", "alone");
         Assert.NotEqual(Outcome.Done, write.Outcome);
         await cluster.HoldsAsync("it gives up leading", async () =>
-            await leader.Http.JsonAsync("/v1/status") is { } status && status.Text("role") != "leader");
-        Assert.Equal((Outcome.NotApplied, 503), await leader.Http.PutAsync("k", "still alone") is var refused ? (refused.Outcome, refused.Status) : default);
+            await leader.Http.JsonAsync("/v1/status") is { } status && status.Text("role") != "leader"
+        );
+        Assert.Equal(
+            (Outcome.NotApplied, 503),
+            await leader.Http.PutAsync("k", "still alone") is var refused ? (refused.Outcome, refused.Status) : default
+        );
     }
 
     [Fact]

@@ -8,9 +8,13 @@ namespace RaftStore.Cluster.Tests;
 /// <summary>Reads the files that earlier builds wrote.</summary>
 internal static class GoldenData
 {
-    public static string Folder => Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Server.Tests", "Cluster", "Golden");
+    public static string Folder =>
+        Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Server.Tests", "Cluster", "Golden");
 
-    /// <summary>Unpacks an archive of <c>scripts/golden.sh</c> into a new folder below <paramref name="parent"/>, and returns that folder.</summary>
+    /// <summary>
+    /// Unpacks an archive of <c>scripts/golden.sh</c> into a new folder below <paramref name="parent"/>, and returns
+    /// that folder.
+    /// </summary>
     public static string Unpack(string archive, string parent)
     {
         string target = Directory.CreateDirectory(Path.Combine(parent, "golden")).FullName;
@@ -19,9 +23,13 @@ internal static class GoldenData
         return target;
     }
 
-    public static JsonNode Read(string folder, string file) => JsonNode.Parse(File.ReadAllBytes(Path.Combine(folder, file)))!;
+    public static JsonNode Read(string folder, string file) =>
+        JsonNode.Parse(File.ReadAllBytes(Path.Combine(folder, file)))!;
 
-    /// <summary>Runs the server with these arguments. It must refuse the data directory with the way out, and change nothing in it.</summary>
+    /// <summary>
+    /// Runs the server with these arguments. It must refuse the data directory with the way out, and change nothing in
+    /// it.
+    /// </summary>
     public static async Task AssertRefusedUntouchedAsync(string data, string[] arguments)
     {
         await File.WriteAllTextAsync(Path.Combine(data, "snapshots", "unfinished.tmp"), "a start would remove this");
@@ -33,8 +41,15 @@ internal static class GoldenData
         Assert.Equal(before, HashFiles(data));
     }
 
-    /// <summary>LOCK is not read. A process that another test is starting may still have inherited this test's lock on it.</summary>
-    private static string[] HashFiles(string path) => [.. Directory.GetFiles(path, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
-        .Where(file => Path.GetFileName(file) != "LOCK")
-        .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}")];
+    /// <summary>
+    /// LOCK is not read. A process that another test is starting may still have inherited this test's lock on it.
+    /// </summary>
+    private static string[] HashFiles(string path) =>
+        [
+            .. Directory
+                .GetFiles(path, "*", SearchOption.AllDirectories)
+                .Order(StringComparer.Ordinal)
+                .Where(file => Path.GetFileName(file) != "LOCK")
+                .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}"),
+        ];
 }

@@ -16,14 +16,21 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>The data directory, the snapshot and the backup target that <c>scripts/golden.sh</c> recorded for each supported rules version. If they no longer
-/// give the same state, the change is incompatible: it needs a new <see cref="RulesVersion"/>. Never record a version again.</summary>
+/// <summary>
+/// The data directory, the snapshot and the backup target that <c>scripts/golden.sh</c> recorded for each supported
+/// rules version. If they no longer give the same state, the change is incompatible: it needs a new
+/// <see cref="RulesVersion"/>. Never record a version again.
+/// </summary>
 public sealed class GoldenDataTests : IDisposable
 {
     private readonly TestCluster _cluster = new(Launchers.Any, 1);
-    private readonly HttpClient _root = new() { DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Basic", "cm9vdDpzZWNyZXQ=") } };
+    private readonly HttpClient _root = new()
+    {
+        DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Basic", "cm9vdDpzZWNyZXQ=") },
+    };
 
-    public static TheoryData<int> Versions => [.. Enumerable.Range((int)RulesVersion.Oldest, RulesVersion.Latest - RulesVersion.Oldest + 1)];
+    public static TheoryData<int> Versions =>
+        [.. Enumerable.Range((int)RulesVersion.Oldest, RulesVersion.Latest - RulesVersion.Oldest + 1)];
 
     private TestNode Node => _cluster.Nodes[0];
 
@@ -44,12 +51,19 @@ public sealed class GoldenDataTests : IDisposable
         // The backup's file states the hash that its writer had after the last write.
         Assert.Equal((string)recorded["hash"]!, HashAfter((long)recorded["index"]!));
         Assert.Equal(backup.Facts.StateHash, HashAfter(backup.Metadata.LastIncluded.Index));
-        Assert.Equal(backup.Facts.StateHash, BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap")).Current.Hash);
+        Assert.Equal(
+            backup.Facts.StateHash,
+            BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap")).Current.Hash
+        );
 
         string HashAfter(long index)
         {
             PosixFileSystem files = new();
-            using DataDirectory directory = DataDirectory.Open(files, Path.Combine(golden, "data"), keys: DataKeys.Load(Path.Combine(golden, "key")));
+            using DataDirectory directory = DataDirectory.Open(
+                files,
+                Path.Combine(golden, "data"),
+                keys: DataKeys.Load(Path.Combine(golden, "key"))
+            );
             QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex: index + 1);
             Assert.InRange(state.Snapshot.Index, 1, index - 1);
             return state.Store.Current.Hash;
@@ -61,14 +75,24 @@ public sealed class GoldenDataTests : IDisposable
     public async Task Directory_Started_HasTheSameKeysAndRevisions(int version)
     {
         string golden = Unpack(version);
-        using IRunningProgram process = Start(Path.Combine(golden, "data"), "--data-key-file", Path.Combine(golden, "key"));
+        using IRunningProgram process = Start(
+            Path.Combine(golden, "data"),
+            "--data-key-file",
+            Path.Combine(golden, "key")
+        );
         await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
 
-        using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
+        using HttpResponseMessage response = await _root.PostAsJsonAsync(
+            Node.ClientAddress + "/v1/cluster/finalize",
+            new JsonObject()
+        );
         JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
         JsonNode keys = await GetAsync("/v1/kv?prefix=");
 
-        Assert.Equal((version, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
+        Assert.Equal(
+            (version, (int)RulesVersion.Latest),
+            ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!)
+        );
         Assert.True(JsonNode.DeepEquals(GoldenData.Read(golden, "keys.json"), keys), keys.ToJsonString());
     }
 
@@ -78,13 +102,24 @@ public sealed class GoldenDataTests : IDisposable
     {
         string golden = Unpack(version);
         using KvStore expected = BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
-        using BackupArchive archive = new(Path.Combine(golden, "target"), s3Endpoint: null, Path.Combine(golden, "key"), CancellationToken.None);
+        using BackupArchive archive = new(
+            Path.Combine(golden, "target"),
+            s3Endpoint: null,
+            Path.Combine(golden, "key"),
+            CancellationToken.None
+        );
         BackupCatalog catalog = archive.List(Assert.Single(archive.ListClusters()));
 
         using KvStore restored = archive.Restore(catalog, new RestorePoint(), _ => { }).Store;
 
-        Assert.True(Assert.Single(catalog.Backups).Revision < restored.Current.Revision, "the restore needed no archived changes");
-        Assert.Equal((expected.Current.Revision, expected.Current.KeyCount), (restored.Current.Revision, restored.Current.KeyCount));
+        Assert.True(
+            Assert.Single(catalog.Backups).Revision < restored.Current.Revision,
+            "the restore needed no archived changes"
+        );
+        Assert.Equal(
+            (expected.Current.Revision, expected.Current.KeyCount),
+            (restored.Current.Revision, restored.Current.KeyCount)
+        );
     }
 
     // The log does not say that its first command is committed, so the replay does not reach it.
@@ -96,7 +131,9 @@ public sealed class GoldenDataTests : IDisposable
         Node.Start();
         await _cluster.PutAsync(Node, "k", "v");
         Assert.Equal(0, await Node.StopAsync());
-        byte[] first = namesRules ? new UpgradeRulesCommand(RulesVersion.Oldest - 1).Encode().ToArray() : PutCommand.Encode("k"u8, "v"u8);
+        byte[] first = namesRules
+            ? new UpgradeRulesCommand(RulesVersion.Oldest - 1).Encode().ToArray()
+            : PutCommand.Encode("k"u8, "v"u8);
         RewriteLog(Node.DataPath, batches => [batches[0], WithCommand(batches[1], first)]);
 
         string[] start = ["--data", Node.DataPath, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress];
@@ -109,12 +146,17 @@ public sealed class GoldenDataTests : IDisposable
     {
         Node.Start();
 
-        // The put must be the last entry. A new leader appends four of its own: its no-op, the rules, the clock and the quota.
+        // The put must be the last entry. A new leader appends four of its own: its no-op, the rules, the clock and the
+        // quota.
         await _cluster.AllReadyAsync();
-        await Eventually.HoldsAsync("the quota is set", async () => await TestCluster.StatusNumberAsync(Node, "appliedIndex") >= 4);
+        await Eventually.HoldsAsync("the quota is set", async () =>
+            await TestCluster.StatusNumberAsync(Node, "appliedIndex") >= 4
+        );
         await _cluster.PutAsync(Node, "k", "acknowledged");
         Assert.Equal(0, await Node.StopAsync());
-        long index = RewriteLog(Node.DataPath, batches => [.. batches.SkipLast(1), WithCommand(batches[^1], PutCommand.Encode("k"u8, "judged otherwise"u8))]);
+        long index = RewriteLog(Node.DataPath, batches =>
+            [.. batches.SkipLast(1), WithCommand(batches[^1], PutCommand.Encode("k"u8, "judged otherwise"u8))]
+        );
 
         Node.Start();
 
@@ -125,7 +167,8 @@ public sealed class GoldenDataTests : IDisposable
         Assert.Contains("This state is not the one that the node had", recover.Output);
     }
 
-    private static EntryBatch WithCommand(EntryBatch batch, byte[] command) => EntryBatch.Seal(batch.Last, batch.ClusterTimeMs, EntryKind.Command, [command]);
+    private static EntryBatch WithCommand(EntryBatch batch, byte[] command) =>
+        EntryBatch.Seal(batch.Last, batch.ClusterTimeMs, EntryKind.Command, [command]);
 
     /// <summary>Writes the log again with other batches, and keeps the checkpoint.</summary>
     /// <returns>The last index.</returns>
@@ -138,9 +181,25 @@ public sealed class GoldenDataTests : IDisposable
         byte[] checkpoint = File.ReadAllBytes(CheckpointFile.PathIn(directory.WalPath));
         Directory.Delete(directory.WalPath, recursive: true);
         EntryBatch[] batches = change(found.Batches);
-        using (WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, cluster, new WalOptions(), EntryId.Zero, out _))
+        using (
+            WriteAheadLog log = WriteAheadLog.Open(
+                files,
+                directory.WalPath,
+                cluster,
+                new WalOptions(),
+                EntryId.Zero,
+                out _
+            )
+        )
         {
-            log.Append(new PersistRequest { Token = new PersistToken(1), HardState = found.HardState, Batches = [.. batches] });
+            log.Append(
+                new PersistRequest
+                {
+                    Token = new PersistToken(1),
+                    HardState = found.HardState,
+                    Batches = [.. batches],
+                }
+            );
             log.Sync();
         }
 
@@ -151,12 +210,24 @@ public sealed class GoldenDataTests : IDisposable
     private string Unpack(int version)
     {
         string archive = Path.Combine(GoldenData.Folder, $"rules-{version}.tar.gz");
-        Assert.True(File.Exists(archive), $"{archive} is missing. After raising the rules version, run scripts/golden.sh.");
+        Assert.True(
+            File.Exists(archive),
+            $"{archive} is missing. After raising the rules version, run scripts/golden.sh."
+        );
         return GoldenData.Unpack(archive, _cluster.Directory);
     }
 
     private IRunningProgram Start(string data, params string[] flags) =>
-        Launchers.Any.Start(["--data", data, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress, .. flags]);
+        Launchers.Any.Start([
+            "--data",
+            data,
+            "--listen",
+            Node.ClientAddress,
+            "--peer-listen",
+            Node.PeerAddress,
+            .. flags,
+        ]);
 
-    private async Task<JsonNode> GetAsync(string target) => JsonNode.Parse(await _root.GetStringAsync(Node.ClientAddress + target))!;
+    private async Task<JsonNode> GetAsync(string target) =>
+        JsonNode.Parse(await _root.GetStringAsync(Node.ClientAddress + target))!;
 }

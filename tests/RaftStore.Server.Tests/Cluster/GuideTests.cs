@@ -27,7 +27,10 @@ public sealed partial class GuideTests
         }
     }
 
-    [GeneratedRegex("```bash\n(?<script>.*?)```\n\n```text\n(?<printed>.*?)```", RegexOptions.Singleline | RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(
+        "```bash\n(?<script>.*?)```\n\n```text\n(?<printed>.*?)```",
+        RegexOptions.Singleline | RegexOptions.ExplicitCapture
+    )]
     private static partial Regex Example();
 
     /// <summary>Revisions and ids depend on what ran before, also in the background.</summary>
@@ -38,23 +41,29 @@ public sealed partial class GuideTests
     [GeneratedRegex("kvctl: .*waiting for.*\n")]
     private static partial Regex WaitingNote();
 
-    private static string WithoutNumbers(string printed) => Revision().Replace(WaitingNote().Replace(printed, ""), "N").TrimEnd('\n');
+    private static string WithoutNumbers(string printed) =>
+        Revision().Replace(WaitingNote().Replace(printed, ""), "N").TrimEnd('\n');
 
     private static async Task<string> RunAsync(TestCluster cluster, string script)
     {
         string kvctl = Path.Combine(cluster.Directory, "kvctl");
-        await File.WriteAllTextAsync(kvctl, $"#!/bin/bash\nexec '{string.Join("' '", ServerProgram.KvctlCommand)}' \"$@\"\n");
+        await File.WriteAllTextAsync(
+            kvctl,
+            $"#!/bin/bash\nexec '{string.Join("' '", ServerProgram.KvctlCommand)}' \"$@\"\n"
+        );
         File.SetUnixFileMode(kvctl, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        ProgramResult ran = await ProgramResult.RunAsync(new ProcessStartInfo("bash", ["-c", "exec 2>&1\n" + script])
-        {
-            WorkingDirectory = cluster.Directory,
-            Environment =
+        ProgramResult ran = await ProgramResult.RunAsync(
+            new ProcessStartInfo("bash", ["-c", "exec 2>&1\n" + script])
             {
-                ["KVCTL_ENDPOINTS"] = cluster.Nodes[0].ClientAddress.ToString(),
-                ["KVCTL_TIMEOUT"] = "2m",
-                ["PATH"] = $"{cluster.Directory}:{Environment.GetEnvironmentVariable("PATH")}",
-            },
-        });
+                WorkingDirectory = cluster.Directory,
+                Environment =
+                {
+                    ["KVCTL_ENDPOINTS"] = cluster.Nodes[0].ClientAddress.ToString(),
+                    ["KVCTL_TIMEOUT"] = "2m",
+                    ["PATH"] = $"{cluster.Directory}:{Environment.GetEnvironmentVariable("PATH")}",
+                },
+            }
+        );
         return ran.Output;
     }
 }

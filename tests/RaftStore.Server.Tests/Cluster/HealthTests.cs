@@ -23,7 +23,10 @@ public sealed class HealthTests
         (_, string probe) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/readyz?verbose", null);
 
         // Only a bug makes a job fail, so JobFailureTests has that fault.
-        Assert.Equal(string.Concat(HealthFaults.Checks.Select(row => $"[+]{row.Check} ok\n")) + "[+]jobs ok\nok\n", probe);
+        Assert.Equal(
+            string.Concat(HealthFaults.Checks.Select(row => $"[+]{row.Check} ok\n")) + "[+]jobs ok\nok\n",
+            probe
+        );
     }
 
     [Fact]
@@ -34,8 +37,10 @@ public sealed class HealthTests
         cluster.Nodes[1].Kill();
 
         await cluster.HoldsAsync("the dead member is down", async () =>
-            await InProcessKvctl.RunAsync("status", "-o", "json", "--endpoints", cluster.Nodes[0].ClientAddress) is (0, var printed)
-            && printed.Contains("\"health\":\"down\""));
+            await InProcessKvctl.RunAsync("status", "-o", "json", "--endpoints", cluster.Nodes[0].ClientAddress)
+                is (0, var printed)
+            && printed.Contains("\"health\":\"down\"")
+        );
     }
 
     [Fact]
@@ -51,7 +56,10 @@ public sealed class HealthTests
         await new HealthViews("cluster_id", OutOfService, InProcessKvctl.RunAsync).FailAsync(other, joiner);
         Assert.Equal(4, (await InProcessKvctl.RunAsync("status", "--endpoints", joiner.ClientAddress)).Code);
         using EtcdCaller etcd = new(joiner.ClientUrl);
-        Assert.Equal(ServingStatus.NotServing, (await etcd.CallAsync(EtcdMethods.HealthCheck, new HealthCheckRequest())).Status);
+        Assert.Equal(
+            ServingStatus.NotServing,
+            (await etcd.CallAsync(EtcdMethods.HealthCheck, new HealthCheckRequest())).Status
+        );
     }
 
     [Fact]
@@ -70,7 +78,8 @@ public sealed class HealthTests
         await views.PassAsync(cluster, cluster.Nodes[0]);
     }
 
-    // Source: ansible-collections/ansible-consul, pull request 619. etcd 3.5.30 does not report READY=1 without its peers either.
+    // Source: ansible-collections/ansible-consul, pull request 619. etcd 3.5.30 does not report READY=1 without its
+    // peers either.
     [Fact]
     public async Task Systemd_RestartedNodeReachesNoPeer_IsReadyOnlyOnceItHasRejoined()
     {
@@ -82,7 +91,10 @@ public sealed class HealthTests
         cluster.Nodes[0].Start(["env", $"NOTIFY_SOCKET={manager.LocalEndPoint}"]);
 
         Assert.StartsWith("STATUS=linearizable_read: The node has no leader", await ReceiveAsync());
-        await new HealthViews("linearizable_read", OutOfService, InProcessKvctl.RunAsync).FailAsync(cluster, cluster.Nodes[0]);
+        await new HealthViews("linearizable_read", OutOfService, InProcessKvctl.RunAsync).FailAsync(
+            cluster,
+            cluster.Nodes[0]
+        );
         while (manager.Available > 0)
         {
             Assert.StartsWith("STATUS=", await ReceiveAsync());

@@ -19,7 +19,9 @@ public sealed class LaggingFollowerTests
 
         follower.Start();
 
-        await cluster.HoldsAsync($"{follower.Name} has the last write", async () => (await follower.Http.GetAsync("k49", "stale")).Value == "v49");
+        await cluster.HoldsAsync($"{follower.Name} has the last write", async () =>
+            (await follower.Http.GetAsync("k49", "stale")).Value == "v49"
+        );
         Assert.Equal("v0", (await follower.Http.GetAsync("k0", "stale")).Value);
     }
 
@@ -44,7 +46,8 @@ public sealed class LaggingFollowerTests
         await cluster.HoldsAsync($"{follower.Name} has nearly caught up with the writes", async () =>
         {
             await cluster.PutAsync(leader, "more", $"{more++}{filling}");
-            return await TestCluster.StatusNumberAsync(follower, "appliedIndex") >= await TestCluster.StatusNumberAsync(leader, "appliedIndex") - 2;
+            return await TestCluster.StatusNumberAsync(follower, "appliedIndex")
+                >= await TestCluster.StatusNumberAsync(leader, "appliedIndex") - 2;
         });
         Assert.Equal(0, await TestCluster.StatusNumberAsync(follower, "snapshotIndex"));
         Assert.StartsWith("89x", (await follower.Http.GetAsync("k9", "stale")).Value);
@@ -69,8 +72,13 @@ public sealed class LaggingFollowerTests
         if (leader == follower)
         {
             // n1 may not have caught up yet.
-            await cluster.HoldsAsync("n1 takes over",
-                async () => (await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", "{\"to\":\"n1\"}")).Status == 200);
+            await cluster.HoldsAsync("n1 takes over", async () =>
+                (
+                    await cluster
+                        .Nodes[0]
+                        .Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", "{\"to\":\"n1\"}")
+                ).Status == 200
+            );
             leader = await cluster.LeaderAsync(otherThan: follower);
         }
 
@@ -83,7 +91,9 @@ public sealed class LaggingFollowerTests
         }
 
         await cluster.PutAsync(leader, "last", "here");
-        await cluster.HoldsAsync($"{follower.Name} has the last write", async () => (await follower.Http.GetAsync("last", "stale")).Value == "here");
+        await cluster.HoldsAsync($"{follower.Name} has the last write", async () =>
+            (await follower.Http.GetAsync("last", "stale")).Value == "here"
+        );
 
         Assert.InRange(link.PacedBytes - sentBefore, values * filling.Length, 1.3 * values * filling.Length);
     }
@@ -95,7 +105,9 @@ public sealed class LaggingFollowerTests
         TestNode follower = await cluster.FollowerAsync();
         TestNode[] others = [.. cluster.Nodes.Where(node => node != follower)];
         await cluster.PutAsync(others[0], "first", "before");
-        await cluster.HoldsAsync($"{follower.Name} has the first write", async () => (await follower.Http.GetAsync("first", "stale")).Value == "before");
+        await cluster.HoldsAsync($"{follower.Name} has the first write", async () =>
+            (await follower.Http.GetAsync("first", "stale")).Value == "before"
+        );
         follower.Kill();
         string filling = new('x', 64 << 10);
         int written = 0;
@@ -112,7 +124,8 @@ public sealed class LaggingFollowerTests
             });
         }
 
-        // After a restart they have in memory only what came after their snapshots, and the follower is further behind than that.
+        // After a restart they have in memory only what came after their snapshots, and the follower is further behind
+        // than that.
         foreach (TestNode node in others)
         {
             node.Kill();
@@ -127,8 +140,13 @@ public sealed class LaggingFollowerTests
         await cluster.PutAsync(others[0], "last", "after");
         follower.Start();
 
-        await cluster.HoldsAsync($"{follower.Name} has the last write", async () => (await follower.Http.GetAsync("last", "stale")).Value == "after");
-        Assert.True(await TestCluster.StatusNumberAsync(follower, "snapshotIndex") > 0, $"it caught up without a snapshot\n{cluster.Logs}");
+        await cluster.HoldsAsync($"{follower.Name} has the last write", async () =>
+            (await follower.Http.GetAsync("last", "stale")).Value == "after"
+        );
+        Assert.True(
+            await TestCluster.StatusNumberAsync(follower, "snapshotIndex") > 0,
+            $"it caught up without a snapshot\n{cluster.Logs}"
+        );
         Assert.Equal("before", (await follower.Http.GetAsync("first", "stale")).Value);
         for (int key = 0; key < Math.Min(written, 40); key++)
         {

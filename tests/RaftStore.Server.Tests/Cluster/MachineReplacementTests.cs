@@ -3,8 +3,11 @@ using RaftStore.Testing;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Processes with <c>--discover</c>, TLS and users, whose machines are replaced without any <c>kvctl member</c> command. If new nodes only added
-/// voters, three healthy nodes would end as three of six voters, without a leader (hashicorp/consul issue 3472).</summary>
+/// <summary>
+/// Processes with <c>--discover</c>, TLS and users, whose machines are replaced without any <c>kvctl member</c>
+/// command. If new nodes only added voters, three healthy nodes would end as three of six voters, without a leader
+/// (hashicorp/consul issue 3472).
+/// </summary>
 [Trait("Category", "Extended")]
 public sealed class MachineReplacementTests : IDisposable
 {
@@ -14,7 +17,9 @@ public sealed class MachineReplacementTests : IDisposable
     private readonly int _peerPort = Ports.Next();
     private readonly List<DiscoveringNode> _started = [];
 
-    /// <summary>The running nodes, oldest first. The array is replaced as a whole, because the writer reads it.</summary>
+    /// <summary>
+    /// The running nodes, oldest first. The array is replaced as a whole, because the writer reads it.
+    /// </summary>
     private volatile DiscoveringNode[] _running = [];
 
     [Theory]
@@ -48,12 +53,16 @@ public sealed class MachineReplacementTests : IDisposable
         foreach (string key in acknowledged)
         {
             NodeResponse? read = null;
-            await HoldsAsync($"{key} is read", async () => (read = await _running[0].Http.GetAsync(key)).Outcome == Outcome.Done);
+            await HoldsAsync($"{key} is read", async () =>
+                (read = await _running[0].Http.GetAsync(key)).Outcome == Outcome.Done
+            );
             Assert.Equal(key, read!.Value);
         }
 
         Assert.Equal(size, (await _running[0].Http.JsonAsync("/v1/cluster/settings"))?.Number("voters"));
-        TestContext.Current.TestOutputHelper?.WriteLine($"{acknowledged.Count} acknowledged writes survived {2 * size} replacements");
+        TestContext.Current.TestOutputHelper?.WriteLine(
+            $"{acknowledged.Count} acknowledged writes survived {2 * size} replacements"
+        );
     }
 
     public void Dispose()
@@ -72,7 +81,9 @@ public sealed class MachineReplacementTests : IDisposable
         if (turn == 0)
         {
             DiscoveringNode spare = Start($"n{host}", host, size);
-            await HoldsAsync($"{spare.Name} waits", async () => (await MembersAsync()).Any(member => member.Text("name") == spare.Name && IsWaiting(member)));
+            await HoldsAsync($"{spare.Name} waits", async () =>
+                (await MembersAsync()).Any(member => member.Text("name") == spare.Name && IsWaiting(member))
+            );
         }
 
         _running = _running[1..];
@@ -93,7 +104,8 @@ public sealed class MachineReplacementTests : IDisposable
     }
 
     // The field is absent while the node cannot reach a leader.
-    private static bool IsWaiting(JsonElement member) => member.TryGetProperty("waitsFor", out JsonElement reason) && reason.ValueEquals("vacancy");
+    private static bool IsWaiting(JsonElement member) =>
+        member.TryGetProperty("waitsFor", out JsonElement reason) && reason.ValueEquals("vacancy");
 
     private static async Task StopAsync(DiscoveringNode node, bool isKilled)
     {
@@ -109,7 +121,16 @@ public sealed class MachineReplacementTests : IDisposable
 
     private DiscoveringNode Start(string name, int host, int size)
     {
-        DiscoveringNode node = new(_cluster, name, host, _peerPort, _dns, size, directory: $"machine-{_started.Count}", _certificates);
+        DiscoveringNode node = new(
+            _cluster,
+            name,
+            host,
+            _peerPort,
+            _dns,
+            size,
+            directory: $"machine-{_started.Count}",
+            _certificates
+        );
         _started.Add(node);
         _running = [.. _running, node];
         _dns.Show(DiscoveringNode.DnsName, [.. _started.Select(one => one.Host).Distinct()]);
@@ -129,7 +150,9 @@ public sealed class MachineReplacementTests : IDisposable
         await SendAsync(HttpMethod.Post, "/v1/auth/enable", json: null);
 
         Task SendAsync(HttpMethod method, string path, string? json) =>
-            HoldsAsync($"{path} succeeds", async () => await _running[0].Http.SendJsonAsync(method, path, json) is (200, _));
+            HoldsAsync($"{path} succeeds", async () =>
+                await _running[0].Http.SendJsonAsync(method, path, json) is (200, _)
+            );
     }
 
     /// <returns>The keys whose puts were acknowledged.</returns>
@@ -153,15 +176,22 @@ public sealed class MachineReplacementTests : IDisposable
         return acknowledged;
     }
 
-    private Task HasOnlyRunningVotersAsync() => HoldsAsync("the members are the running nodes, and all are healthy voters", async () =>
-    {
-        JsonElement[] members = await MembersAsync();
-        return members.All(member => member.Text("role") == "voter" && member.GetProperty("healthy").GetBoolean())
-            && members.Select(member => member.Text("client")).Order().SequenceEqual(_running.Select(node => node.Http.Address).Order());
-    });
+    private Task HasOnlyRunningVotersAsync() =>
+        HoldsAsync("the members are the running nodes, and all are healthy voters", async () =>
+        {
+            JsonElement[] members = await MembersAsync();
+            return members.All(member => member.Text("role") == "voter" && member.GetProperty("healthy").GetBoolean())
+                && members
+                    .Select(member => member.Text("client"))
+                    .Order()
+                    .SequenceEqual(_running.Select(node => node.Http.Address).Order());
+        });
 
-    private async Task<JsonElement[]> MembersAsync() => await _running[0].Http.JsonAsync("/v1/cluster") is { } view ? [.. view.Items("members")] : [];
+    private async Task<JsonElement[]> MembersAsync() =>
+        await _running[0].Http.JsonAsync("/v1/cluster") is { } view ? [.. view.Items("members")] : [];
 
     private Task HoldsAsync(string what, Func<Task<bool>> condition) =>
-        Eventually.HoldsAsync(what, condition, () => string.Join("\n\n", _running.Select(node => $"--- {node.Name}\n{node.Output}")));
+        Eventually.HoldsAsync(what, condition, () =>
+            string.Join("\n\n", _running.Select(node => $"--- {node.Name}\n{node.Output}"))
+        );
 }

@@ -11,8 +11,11 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>A few small commands that touch very many keys.</summary>
-/// <remarks><c>MANY_KEYS</c> (100,000) is their number. A million keep a leader busy for seconds; without the time limit on applying, another node would be
-/// elected. They are written to the disks before the nodes start, because a million puts would take minutes.</remarks>
+/// <remarks>
+/// <c>MANY_KEYS</c> (100,000) is their number. A million keep a leader busy for seconds; without the time limit on
+/// applying, another node would be elected. They are written to the disks before the nodes start, because a million
+/// puts would take minutes.
+/// </remarks>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Category", "Extended")]
 public sealed class ManyKeysTests
@@ -23,8 +26,15 @@ public sealed class ManyKeysTests
     public async Task RangeDeletes_OfAllKeys_DoNotDeposeTheLeader()
     {
         int groups = int.Parse(Environment.GetEnvironmentVariable("MANY_KEYS") ?? "100000") / KeysOfGroup;
-        using TestCluster cluster = await TestCluster.StartAsync(3, "--election-timeout-min", "2s", "--election-timeout-max", "3s",
-            "--request-timeout", "2m");
+        using TestCluster cluster = await TestCluster.StartAsync(
+            3,
+            "--election-timeout-min",
+            "2s",
+            "--election-timeout-max",
+            "3s",
+            "--request-timeout",
+            "2m"
+        );
         foreach (TestNode node in cluster.Nodes)
         {
             Assert.Equal(0, await node.StopAsync());
@@ -45,7 +55,9 @@ public sealed class ManyKeysTests
         using HttpClient http = new() { Timeout = TimeSpan.FromMinutes(5) };
         int[] statuses = await Concurrently.RunAsync(groups, async group =>
         {
-            using HttpResponseMessage response = await http.DeleteAsync($"{leader.ClientAddress}/v1/kv?prefix={PrefixOf(group)}");
+            using HttpResponseMessage response = await http.DeleteAsync(
+                $"{leader.ClientAddress}/v1/kv?prefix={PrefixOf(group)}"
+            );
             return (int)response.StatusCode;
         });
 
@@ -53,8 +65,11 @@ public sealed class ManyKeysTests
         Assert.Equal((leader.Name, term), ((await cluster.LeaderAsync()).Name, await cluster.TermAsync()));
         foreach (TestNode node in cluster.Nodes)
         {
-            await cluster.HoldsAsync($"{node.Name} has no keys left", async () => await TestCluster.StatusNumberAsync(node, "keys") == 0,
-                TimeSpan.FromMinutes(2));
+            await cluster.HoldsAsync(
+                $"{node.Name} has no keys left",
+                async () => await TestCluster.StatusNumberAsync(node, "keys") == 0,
+                TimeSpan.FromMinutes(2)
+            );
         }
     }
 
@@ -81,7 +96,13 @@ public sealed class ManyKeysTests
         NodeIdentity identity = directory.Identity!;
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
         using SnapshotFileWriter writer = snapshots.Create(
-            new SnapshotMetadata(new EntryId(state.AppliedIndex, 1), state.ClusterTimeMs, identity.InitialMembers, LengthBytes: 0));
+            new SnapshotMetadata(
+                new EntryId(state.AppliedIndex, 1),
+                state.ClusterTimeMs,
+                identity.InitialMembers,
+                LengthBytes: 0
+            )
+        );
         state.WriteSnapshot(writer);
         writer.Commit();
     }

@@ -14,7 +14,11 @@ public sealed class MembershipTests
         TestNode first = cluster.Nodes[0];
         TestNode absent = cluster.Nodes[2];
         using TestNode joiner = new(cluster, "n4") { Joins = first.ClientAddress };
-        await absent.Http.ExpectOkAsync(HttpMethod.Post, "/v3/cluster/member/add", $$"""{"peerURLs":["http://{{joiner.PeerAddress}}"]}""");
+        await absent.Http.ExpectOkAsync(
+            HttpMethod.Post,
+            "/v3/cluster/member/add",
+            $$"""{"peerURLs":["http://{{joiner.PeerAddress}}"]}"""
+        );
         await absent.StopAsync();
         joiner.Start();
         await cluster.HoldsAsync("n4 has a vote", async () => await cluster.RoleOfAsync("n4") == "voter");
@@ -107,8 +111,16 @@ public sealed class MembershipTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode asked = cluster.Nodes[0];
 
-        await asked.Http.ExpectOkAsync(HttpMethod.Post, "/v1/cluster/members?force=true", """{"name":"n9","peer":"127.0.0.1:9"}""");
-        (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n9/promote", null);
+        await asked.Http.ExpectOkAsync(
+            HttpMethod.Post,
+            "/v1/cluster/members?force=true",
+            """{"name":"n9","peer":"127.0.0.1:9"}"""
+        );
+        (int status, string body) = await asked.Http.SendJsonAsync(
+            HttpMethod.Post,
+            "/v1/cluster/members/n9/promote",
+            null
+        );
 
         Assert.Equal(409, status);
         Assert.Contains("does not respond", body);
@@ -125,12 +137,20 @@ public sealed class MembershipTests
         NodeClient asked = cluster.Nodes[0].Http;
         int silent = Ports.Next();
 
-        (int status, string body) = await asked.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members", $$"""{"name":"n4","peer":"127.0.0.1:{{silent}}"}""");
+        (int status, string body) = await asked.SendJsonAsync(
+            HttpMethod.Post,
+            "/v1/cluster/members",
+            $$"""{"name":"n4","peer":"127.0.0.1:{{silent}}"}"""
+        );
         Assert.Equal(409, status);
         Assert.Contains("urn:raftstore:error:member-unreachable", body);
         Assert.Contains($"127.0.0.1:{silent}", body);
 
-        (status, body) = await asked.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members", $$"""{"name":"n4","peer":"{{foreign.Nodes[0].PeerAddress}}"}""");
+        (status, body) = await asked.SendJsonAsync(
+            HttpMethod.Post,
+            "/v1/cluster/members",
+            $$"""{"name":"n4","peer":"{{foreign.Nodes[0].PeerAddress}}"}"""
+        );
         Assert.Equal(409, status);
         Assert.Contains("of cluster ", body);
 
@@ -138,9 +158,22 @@ public sealed class MembershipTests
         TestNode down = await cluster.FollowerAsync();
         asked = cluster.Nodes.First(node => node != down).Http;
         down.Kill();
-        (status, body) = await asked.SendJsonAsync(HttpMethod.Patch, $"/v1/cluster/members/{down.Name}", $$"""{"peer":"{{foreign.Nodes[0].PeerAddress}}"}""");
+        (status, body) = await asked.SendJsonAsync(
+            HttpMethod.Patch,
+            $"/v1/cluster/members/{down.Name}",
+            $$"""{"peer":"{{foreign.Nodes[0].PeerAddress}}"}"""
+        );
         Assert.Equal(409, status);
-        Assert.Equal(200, (await asked.SendJsonAsync(HttpMethod.Patch, $"/v1/cluster/members/{down.Name}", $$"""{"peer":"127.0.0.1:{{silent}}"}""")).Status);
+        Assert.Equal(
+            200,
+            (
+                await asked.SendJsonAsync(
+                    HttpMethod.Patch,
+                    $"/v1/cluster/members/{down.Name}",
+                    $$"""{"peer":"127.0.0.1:{{silent}}"}"""
+                )
+            ).Status
+        );
 
         JsonElement members = (await asked.JsonAsync("/v1/cluster"))!.Value.GetProperty("members");
         Assert.Equal(3, members.GetArrayLength());
@@ -154,9 +187,16 @@ public sealed class MembershipTests
         TestNode asked = cluster.Nodes[0];
         const string Body = """{"name":"n3","peer":"127.0.0.1:9"}""";
 
-        (int status, string first) = await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace?force=true", Body);
+        (int status, string first) = await asked.Http.SendJsonAsync(
+            HttpMethod.Post,
+            "/v1/cluster/members/n3/replace?force=true",
+            Body
+        );
         Assert.Equal(200, status);
-        Assert.Equal((200, first), await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace?force=true", Body));
+        Assert.Equal(
+            (200, first),
+            await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace?force=true", Body)
+        );
     }
 
     [Fact]
@@ -165,7 +205,9 @@ public sealed class MembershipTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, TestCluster.LongTimeouts);
         Assert.Equal(0, await cluster.RemoveAsync(cluster.Nodes[2]));
 
-        (int status, string body) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{cluster.Nodes[1].Name}", null);
+        (int status, string body) = await cluster
+            .Nodes[0]
+            .Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{cluster.Nodes[1].Name}", null);
 
         Assert.Equal(409, status);
         Assert.Contains("force=true", body);
@@ -179,8 +221,11 @@ public sealed class MembershipTests
         TestNode away = await cluster.FollowerAsync();
         away.Kill();
         TestNode asked = cluster.Nodes.First(node => node != away);
-        await cluster.HoldsAsync("it is removed",
-            async () => (await asked.Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{away.Name}", null)).Status is 200 or 404);
+        await cluster.HoldsAsync("it is removed", async () =>
+            (await asked.Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{away.Name}", null)).Status
+                is 200
+                    or 404
+        );
 
         away.Start();
 
@@ -205,14 +250,26 @@ public sealed class MembershipTests
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode member = cluster.Nodes[0];
-        string[] arguments = ["--name", "n2", "--data", Path.Combine(cluster.Directory, "n2"), "--listen", $"http://127.0.0.1:{Ports.Next()}",
-            "--peer-listen", $"127.0.0.1:{Ports.Next()}", "--join", member.ClientAddress];
+        string[] arguments =
+        [
+            "--name",
+            "n2",
+            "--data",
+            Path.Combine(cluster.Directory, "n2"),
+            "--listen",
+            $"http://127.0.0.1:{Ports.Next()}",
+            "--peer-listen",
+            $"127.0.0.1:{Ports.Next()}",
+            "--join",
+            member.ClientAddress,
+        ];
         string unreachable = $"127.0.0.1:{Ports.Next()}";
 
         using (IRunningProgram joining = Launchers.Any.Start([.. arguments, "--peer-advertise", unreachable]))
         {
-            await cluster.HoldsAsync("it says why it waits",
-                () => Task.FromResult(joining.Output.Contains($"No node responds at {unreachable}")));
+            await cluster.HoldsAsync("it says why it waits", () =>
+                Task.FromResult(joining.Output.Contains($"No node responds at {unreachable}"))
+            );
             Assert.Null(await cluster.RoleOfAsync("n2"));
             Assert.False(joining.HasExited);
         }
@@ -231,14 +288,31 @@ public sealed class MembershipTests
 
         // An earlier replacement lost its directory too, before it could catch up.
         string learner = $$"""{"name":"n3","peer":"{{lost.PeerAddress}}","instance":"0000000000000007"}""";
-        await cluster.HoldsAsync("n3 has a replacement",
-            async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace", learner)).Status == 200);
-        using IRunningProgram empty = Launchers.Any.Start(["--name", "n3", "--data", lost.DataPath + "-empty", "--listen", lost.ClientAddress,
-            "--peer-listen", lost.PeerAddress, "--join", member.ClientAddress, "--rejoin"]);
+        await cluster.HoldsAsync("n3 has a replacement", async () =>
+            (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace", learner)).Status == 200
+        );
+        using IRunningProgram empty = Launchers.Any.Start([
+            "--name",
+            "n3",
+            "--data",
+            lost.DataPath + "-empty",
+            "--listen",
+            lost.ClientAddress,
+            "--peer-listen",
+            lost.PeerAddress,
+            "--join",
+            member.ClientAddress,
+            "--rejoin",
+        ]);
 
-        await Eventually.HoldsAsync("the third n3 has replaced both", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
-            && status.Items("members").Select(one => $"{one.GetProperty("id")} {one.GetProperty("role")}").ToArray()
-                is ["1 voter", "2 voter", "5 voter"], () => empty.Output);
+        await Eventually.HoldsAsync(
+            "the third n3 has replaced both",
+            async () =>
+                await member.Http.JsonAsync("/v1/cluster") is { } status
+                && status.Items("members").Select(one => $"{one.GetProperty("id")} {one.GetProperty("role")}").ToArray()
+                    is ["1 voter", "2 voter", "5 voter"],
+            () => empty.Output
+        );
         Assert.Equal("kept", (await cluster.GetAsync(lost, "k")).Value);
     }
 
@@ -248,15 +322,26 @@ public sealed class MembershipTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode member = cluster.Nodes[0];
         using TestNode lost = new(cluster, "n2") { Joins = member.ClientAddress };
-        string learner = $$"""{"name":"n2","peer":"{{lost.PeerAddress}}","instance":"0000000000000007","promote":false}""";
-        await cluster.HoldsAsync("n2 is a learner",
-            async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members?force=true", learner)).Status is 200 or 201);
+        string learner =
+            $$"""{"name":"n2","peer":"{{lost.PeerAddress}}","instance":"0000000000000007","promote":false}""";
+        await cluster.HoldsAsync("n2 is a learner", async () =>
+            (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members?force=true", learner)).Status
+                is 200
+                    or 201
+        );
 
         using IRunningProgram empty = Launchers.Any.Start([.. lost.Arguments, "--rejoin"]);
 
-        await Eventually.HoldsAsync("n2 is a permanent learner with a new id", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
-            && status.Items("members").Last() is var last && last.Text("id") == "3"
-            && last.TryGetProperty("autoPromote", out var promotes) && !promotes.GetBoolean(), () => empty.Output);
+        await Eventually.HoldsAsync(
+            "n2 is a permanent learner with a new id",
+            async () =>
+                await member.Http.JsonAsync("/v1/cluster") is { } status
+                && status.Items("members").Last() is var last
+                && last.Text("id") == "3"
+                && last.TryGetProperty("autoPromote", out var promotes)
+                && !promotes.GetBoolean(),
+            () => empty.Output
+        );
     }
 
     // --rejoin does not help, because the member has another peer address.

@@ -2,8 +2,10 @@ using System.Diagnostics;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Restarts a node whose state fills its quota, so that a second copy would not fit. <c>MEMORY_FULL=1</c> tries it with a
-/// gibibyte.</summary>
+/// <summary>
+/// Restarts a node whose state fills its quota, so that a second copy would not fit. <c>MEMORY_FULL=1</c> tries it with
+/// a gibibyte.
+/// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Category", "Extended")]
 public sealed class MemoryAtStartTests(ITestOutputHelper output)
@@ -25,16 +27,26 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
 
     private static readonly string[] Runner = ["env", $"DOTNET_GCHeapHardLimit={LimitBytes:x}"];
 
-    // Long elections, because this tests memory and not the speed of the machine. The others drop their log while the node is away, so that it needs
-    // a snapshot.
+    // Long elections, because this tests memory and not the speed of the machine. The others drop their log while the
+    // node is away, so that it needs a snapshot.
     private static readonly string[] Settings =
     [
-        "--log-retention-size", "0", "--snapshot-log-size", $"{(Values - (Missed / 2)) * (long)ValueBytes}",
-        "--request-timeout", "30s", "--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max", "6s",
+        "--log-retention-size",
+        "0",
+        "--snapshot-log-size",
+        $"{(Values - (Missed / 2)) * (long)ValueBytes}",
+        "--request-timeout",
+        "30s",
+        "--heartbeat-interval",
+        "200ms",
+        "--election-timeout-min",
+        "4s",
+        "--election-timeout-max",
+        "6s",
     ];
 
-    // Defect: a start kept the snapshot's state and every batch since then in memory, and a received snapshot was loaded next to the old state. Both
-    // exited with code 5.
+    // Defect: a start kept the snapshot's state and every batch since then in memory, and a received snapshot was
+    // loaded next to the old state. Both exited with code 5.
     [Fact]
     public async Task Node_StateFillsItsQuota_RestartsAndTakesASnapshot()
     {
@@ -52,13 +64,19 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
         await FillAsync(cluster, cluster.Nodes[1], Values - Missed, Missed);
         foreach (TestNode other in cluster.Nodes.Skip(1))
         {
-            await cluster.HoldsAsync($"{other.Name} has a snapshot in its log's place",
-                async () => await TestCluster.StatusNumberAsync(other, "snapshotIndex") > 0, Deadline);
+            await cluster.HoldsAsync(
+                $"{other.Name} has a snapshot in its log's place",
+                async () => await TestCluster.StatusNumberAsync(other, "snapshotIndex") > 0,
+                Deadline
+            );
         }
 
         await StartAsync(cluster, poor);
 
-        Assert.Contains("raftstore_snapshots_installed_total 1", (await poor.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null)).Body);
+        Assert.Contains(
+            "raftstore_snapshots_installed_total 1",
+            (await poor.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null)).Body
+        );
         await StopAsync(poor);
         await StartAsync(cluster, poor);
         foreach (int number in (int[])[0, Values / 2, Values - 1])
@@ -74,7 +92,10 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
         for (int done = 0; done < count; done += AtOnce)
         {
             await Task.WhenAll(
-                Enumerable.Range(first + done, Math.Min(AtOnce, count - done)).Select(number => cluster.PutAsync(node, KeyOf(number), KeyOf(number) + value)));
+                Enumerable
+                    .Range(first + done, Math.Min(AtOnce, count - done))
+                    .Select(number => cluster.PutAsync(node, KeyOf(number), KeyOf(number) + value))
+            );
         }
     }
 
@@ -91,10 +112,17 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
     {
         Stopwatch watch = Stopwatch.StartNew();
         node.Start(Runner);
-        await cluster.HoldsAsync("it is ready again", async () => node.IsRunning
-            ? await node.Http.IsReadyAsync() : throw new InvalidOperationException($"{node.Name} ended: {node.Output}"), Deadline);
+        await cluster.HoldsAsync(
+            "it is ready again",
+            async () =>
+                node.IsRunning
+                    ? await node.Http.IsReadyAsync()
+                    : throw new InvalidOperationException($"{node.Name} ended: {node.Output}"),
+            Deadline
+        );
         output.WriteLine(
             $"ready again after {watch.Elapsed.TotalSeconds:F1} s, {await TestCluster.StatusNumberAsync(node, "bytes") / ValueBytes} MB of "
-            + $"{LimitBytes / ValueBytes}");
+                + $"{LimitBytes / ValueBytes}"
+        );
     }
 }

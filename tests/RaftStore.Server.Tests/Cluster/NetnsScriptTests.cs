@@ -21,7 +21,10 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         string leader = LeaderIn(await ReadStatusAsync("kvctl", "status", "-o", "json"));
 
         await ExpectAsync(0, "isolate", leader);
-        await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "cut") is { Code: 0 }, "the others continue");
+        await UntilAsync(
+            async () => await RunAsync("kvctl", "put", "greeting", "cut") is { Code: 0 },
+            "the others continue"
+        );
         Assert.NotEqual(leader, LeaderIn(await ReadStatusAsync("kvctl", "status", "-o", "json")));
         Assert.Contains("drop", await ReadStatusAsync("status"));
         await ExpectAsync(0, "heal");
@@ -29,7 +32,10 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         await ExpectAsync(0, "oneway", "1", "2");
         await ExpectAsync(0, "heal");
         await ExpectAsync(0, "partition", "1,2", "3");
-        await UntilAsync(async () => await RunAsync("kvctl", "get", "greeting") is { Code: 0, Output: "cut" }, "two of three continue");
+        await UntilAsync(
+            async () => await RunAsync("kvctl", "get", "greeting") is { Code: 0, Output: "cut" },
+            "two of three continue"
+        );
         await ExpectAsync(0, "heal");
         await ExpectAsync(2, "partition", "1", "1,2");
         await ExpectAsync(2, "partition", ",", "3");
@@ -52,25 +58,40 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         string status = await ReadStatusAsync("status");
         Assert.Contains("< 10 drop", status);
         Assert.DoesNotContain("< 90 drop", status);
-        await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "lossy") is { Code: 0 }, "writes continue although one packet in ten is lost");
+        await UntilAsync(
+            async () => await RunAsync("kvctl", "put", "greeting", "lossy") is { Code: 0 },
+            "writes continue although one packet in ten is lost"
+        );
         await ExpectAsync(0, "heal");
 
-        // A frozen node accepts connections but never responds, and a write without a response is not repeated, so ask another node.
+        // A frozen node accepts connections but never responds, and a write without a response is not repeated, so ask
+        // another node.
         string leader = LeaderIn(await ReadStatusAsync("kvctl", "status", "-o", "json"));
         string other = leader == "n1" ? "http://10.213.0.2:7400" : "http://10.213.0.1:7400";
         await ExpectAsync(0, "pause", leader);
-        await UntilAsync(async () => await RunAsync("kvctl", "--endpoints", other, "put", "greeting", "paused") is { Code: 0 },
-            "the others continue without the paused node");
+        await UntilAsync(
+            async () => await RunAsync("kvctl", "--endpoints", other, "put", "greeting", "paused") is { Code: 0 },
+            "the others continue without the paused node"
+        );
         foreach (string node in new[] { "1", "2", "3" })
         {
             await ExpectAsync(0, "resume", node);
         }
 
         await ExpectAsync(0, "kill", "2");
-        await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "killed") is { Code: 0 }, "the others continue without the killed node");
+        await UntilAsync(
+            async () => await RunAsync("kvctl", "put", "greeting", "killed") is { Code: 0 },
+            "the others continue without the killed node"
+        );
         await ExpectAsync(0, "start", "2");
-        await UntilAsync(async () => await RunAsync("kvctl", "get", "greeting") is { Code: 0, Output: "killed" }, "what was written is read again");
-        await UntilAsync(async () => await RunAsync("isolate", "leader") is { Code: 0 }, "the leader is found by that word");
+        await UntilAsync(
+            async () => await RunAsync("kvctl", "get", "greeting") is { Code: 0, Output: "killed" },
+            "what was written is read again"
+        );
+        await UntilAsync(
+            async () => await RunAsync("isolate", "leader") is { Code: 0 },
+            "the leader is found by that word"
+        );
         await ExpectAsync(0, "wipe");
     }
 
@@ -137,7 +158,10 @@ public sealed class NetnsScriptTests : IAsyncLifetime
     }
 
     private Task<(int Code, string Output)> RunAsync(params string[] arguments) =>
-        RunProgramAsync("bash", [Path.Combine(ServerProgram.RepositoryRoot, "scripts", "netns-cluster.sh"), .. arguments]);
+        RunProgramAsync(
+            "bash",
+            [Path.Combine(ServerProgram.RepositoryRoot, "scripts", "netns-cluster.sh"), .. arguments]
+        );
 
     private async Task<(int Code, string Output)> RunProgramAsync(string program, string[] arguments)
     {

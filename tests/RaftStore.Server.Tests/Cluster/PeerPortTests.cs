@@ -7,7 +7,10 @@ namespace RaftStore.Cluster.Tests;
 public sealed class PeerPortTests
 {
     private const long HighestTerm = 1L << 60;
-    private const byte PreVoteResponse = 2, VoteRequest = 3, Heartbeat = 7, TimeoutNow = 13;
+    private const byte PreVoteResponse = 2,
+        VoteRequest = 3,
+        Heartbeat = 7,
+        TimeoutNow = 13;
 
     [Fact]
     public async Task HighestTerm_FromANonMember_IsIgnored()
@@ -21,7 +24,14 @@ public sealed class PeerPortTests
         for (uint target = 1; target <= 3; target++)
         {
             TestNode node = cluster.Nodes[(int)target - 1];
-            using RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(node, target, id, 77, "nobody", RawPeerConnection.Control);
+            using RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(
+                node,
+                target,
+                id,
+                77,
+                "nobody",
+                RawPeerConnection.Control
+            );
             foreach (long named in (long[])[HighestTerm, term + 1, term])
             {
                 await nonMember.SendAsync(VoteRequest, named, 1L << 50, term);
@@ -29,12 +39,20 @@ public sealed class PeerPortTests
                 await nonMember.SendAsync(TimeoutNow, named);
             }
 
-            // The real member reconnects, which closes the impostor's connection. If that comes first, the impostor tries again.
+            // The real member reconnects, which closes the impostor's connection. If that comes first, the impostor
+            // tries again.
             uint other = (target % 3) + 1;
             await Eventually.HoldsAsync("the impostor has sent its messages", async () =>
             {
                 using RawPeerConnection impostor = await RawPeerConnection.ConnectAsync(
-                    node, target, id, other, $"n{other}", RawPeerConnection.Control, cluster.Nodes[(int)other - 1].PeerPort);
+                    node,
+                    target,
+                    id,
+                    other,
+                    $"n{other}",
+                    RawPeerConnection.Control,
+                    cluster.Nodes[(int)other - 1].PeerPort
+                );
                 try
                 {
                     await impostor.SendAsync(VoteRequest, HighestTerm, 1L << 50, term);
@@ -77,7 +95,14 @@ public sealed class PeerPortTests
             for (uint i = 0; i < 45; i++)
             {
                 byte channel = (byte)(RawPeerConnection.Control + (i % 3));
-                RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(node, 1, id, 100 + (i / 3), $"nobody{i / 3}", channel);
+                RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(
+                    node,
+                    1,
+                    id,
+                    100 + (i / 3),
+                    $"nobody{i / 3}",
+                    channel
+                );
                 nonMembers.Add(nonMember);
                 await nonMember.AnnounceAsync(channel == RawPeerConnection.Bulk ? 16 << 20 : 4 << 20);
             }
@@ -93,10 +118,13 @@ public sealed class PeerPortTests
         Assert.True(node.IsRunning, node.Output);
     }
 
-    private static async Task<ulong> ClusterIdAsync(TestNode node)
-        => ulong.Parse((await node.Http.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!, NumberStyles.HexNumber,
-            CultureInfo.InvariantCulture);
+    private static async Task<ulong> ClusterIdAsync(TestNode node) =>
+        ulong.Parse(
+            (await node.Http.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!,
+            NumberStyles.HexNumber,
+            CultureInfo.InvariantCulture
+        );
 
-    private static async Task<long> HeapBytesAsync(TestNode node)
-        => (await node.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").Number("usedBytes");
+    private static async Task<long> HeapBytesAsync(TestNode node) =>
+        (await node.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").Number("usedBytes");
 }

@@ -31,14 +31,18 @@ public sealed class QuarantineTests
         }
 
         wrong.Start();
-        await cluster.HoldsAsync("the wrong node has started", async () => await PhaseAsync(wrong) is not (null or "starting"));
+        await cluster.HoldsAsync("the wrong node has started", async () =>
+            await PhaseAsync(wrong) is not (null or "starting")
+        );
         Assert.Equal("quarantined", await PhaseAsync(wrong));
         Assert.False(await wrong.Http.IsReadyAsync());
         Assert.Equal(503, (await wrong.Http.GetAsync("k7", "stale")).Status);
         Assert.Contains("still quarantined", wrong.Server.Output);
         Assert.Equal(0, await wrong.StopAsync());
         wrong.Start();
-        await cluster.HoldsAsync("the wrong node has started", async () => await PhaseAsync(wrong) is not (null or "starting"));
+        await cluster.HoldsAsync("the wrong node has started", async () =>
+            await PhaseAsync(wrong) is not (null or "starting")
+        );
         Assert.Equal("quarantined", await PhaseAsync(wrong));
         (int code, string output) = await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress);
         Assert.True(code == 6 && output.Contains("kvctl member replace"), $"{code}: {output}");
@@ -47,7 +51,9 @@ public sealed class QuarantineTests
         TestNode successor = await cluster.JoinAsync(wrong.Name, replaced: wrong);
 
         Assert.Equal("v7", (await cluster.GetAsync(successor, "k7")).Value);
-        await cluster.HoldsAsync("the status is good", async () => (await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress)).Code == 0);
+        await cluster.HoldsAsync("the status is good", async () =>
+            (await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress)).Code == 0
+        );
     }
 
     [Fact]
@@ -82,5 +88,6 @@ public sealed class QuarantineTests
 
     private static bool IsMarked(TestNode node) => File.Exists(Path.Combine(node.DataPath, QuarantineMarker.Name));
 
-    private static async Task<string?> PhaseAsync(TestNode node) => (await node.Http.JsonAsync("/v1/status"))?.Text("phase");
+    private static async Task<string?> PhaseAsync(TestNode node) =>
+        (await node.Http.JsonAsync("/v1/status"))?.Text("phase");
 }

@@ -26,15 +26,26 @@ public sealed class ReadsInFlightTests
             await WriteAsync(cluster, stopped, history, $"{round}.before");
             int served = 0;
             using var stop = new CancellationTokenSource();
-            Task[] readers = [.. Enumerable.Range(0, Readers).Select(_ => Task.Run(async () =>
-            {
-                while (!stop.IsCancellationRequested)
-                {
-                    await ReadAsync(stopped, history);
-                    Interlocked.Increment(ref served);
-                }
-            }))];
-            await cluster.HoldsAsync("reads are served", () => Task.FromResult(Volatile.Read(ref served) >= 100), Deadline);
+            Task[] readers =
+            [
+                .. Enumerable
+                    .Range(0, Readers)
+                    .Select(_ =>
+                        Task.Run(async () =>
+                        {
+                            while (!stop.IsCancellationRequested)
+                            {
+                                await ReadAsync(stopped, history);
+                                Interlocked.Increment(ref served);
+                            }
+                        })
+                    ),
+            ];
+            await cluster.HoldsAsync(
+                "reads are served",
+                () => Task.FromResult(Volatile.Read(ref served) >= 100),
+                Deadline
+            );
 
             stopped.Pause();
             await stop.CancelAsync();
@@ -42,7 +53,8 @@ public sealed class ReadsInFlightTests
             underWay += readers.Count(reader => !reader.IsCompleted);
             await WriteAsync(cluster, next, history, $"{round}.during");
 
-            // Sent to the frozen leader after that response. When it wakes up, they are in its sockets next to the reads that it had started.
+            // Sent to the frozen leader after that response. When it wakes up, they are in its sockets next to the
+            // reads that it had started.
             Task[] late = [.. Enumerable.Range(0, Readers).Select(_ => Task.Run(() => ReadAsync(stopped, history)))];
             await WriteAsync(cluster, next, history, $"{round}.at the end");
             stopped.Resume();
@@ -83,7 +95,11 @@ public sealed class ReadsInFlightTests
                 continue;
             }
 
-            (int status, string body) = await leader.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", $$"""{"to":"{{next.Name}}"}""");
+            (int status, string body) = await leader.Http.SendJsonAsync(
+                HttpMethod.Post,
+                "/v1/cluster/transfer",
+                $$"""{"to":"{{next.Name}}"}"""
+            );
             Assert.True(status is 200 or 409 or 503 or 504, $"{status} {body}");
             moved += status == 200 ? 1 : 0;
         }
@@ -96,23 +112,27 @@ public sealed class ReadsInFlightTests
 
     private static async Task WriteAsync(TestCluster cluster, TestNode node, AcknowledgedHistory history, string value)
     {
-        await cluster.HoldsAsync($"a write at {node.Name} succeeds", async () =>
-        {
-            // Each attempt has its own value, because one with an unknown outcome may have been applied.
-            string attempt = $"{value}.{Guid.NewGuid():n}";
-            long begun = history.Begin();
-            NodeResponse response = await node.Http.PutAsync(Key, attempt);
-            if (response.Outcome == Outcome.Unknown)
+        await cluster.HoldsAsync(
+            $"a write at {node.Name} succeeds",
+            async () =>
             {
-                history.WriteUnknown(Key, attempt);
-            }
-            else if (response.Outcome == Outcome.Done)
-            {
-                history.WriteAcknowledged(Key, attempt, response.Revision, begun);
-            }
+                // Each attempt has its own value, because one with an unknown outcome may have been applied.
+                string attempt = $"{value}.{Guid.NewGuid():n}";
+                long begun = history.Begin();
+                NodeResponse response = await node.Http.PutAsync(Key, attempt);
+                if (response.Outcome == Outcome.Unknown)
+                {
+                    history.WriteUnknown(Key, attempt);
+                }
+                else if (response.Outcome == Outcome.Done)
+                {
+                    history.WriteAcknowledged(Key, attempt, response.Revision, begun);
+                }
 
-            return response.Outcome == Outcome.Done;
-        }, Deadline);
+                return response.Outcome == Outcome.Done;
+            },
+            Deadline
+        );
     }
 
     private static async Task<bool> ReadAsync(TestNode node, AcknowledgedHistory history)

@@ -30,13 +30,24 @@ public sealed class RecoverTests
 
         string before = Describe(left.DataPath);
         Assert.Equal((0, true), await RunAsync("may be missing", "--data", left.DataPath, "--dry-run"));
-        Assert.Equal((0, true), await RunAsync("run kvctl backup list TARGET first", "--data", left.DataPath, "--dry-run"));
+        Assert.Equal(
+            (0, true),
+            await RunAsync("run kvctl backup list TARGET first", "--data", left.DataPath, "--dry-run")
+        );
         Assert.Equal((0, true), await RunAsync($", at revision {revision};", "--data", left.DataPath, "--dry-run"));
         Assert.Equal(before, Describe(left.DataPath));
 
         Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", left.DataPath, "--bump-revision", "5000"));
-        using IRunningProgram process = Launchers.Any.Start(
-            ["--name", left.Name, "--data", left.DataPath, "--listen", left.ClientAddress, "--peer-listen", left.PeerAddress]);
+        using IRunningProgram process = Launchers.Any.Start([
+            "--name",
+            left.Name,
+            "--data",
+            left.DataPath,
+            "--listen",
+            left.ClientAddress,
+            "--peer-listen",
+            left.PeerAddress,
+        ]);
         await cluster.HoldsAsync("the recovered node is ready", left.Http.IsReadyAsync);
 
         for (int i = 0; i < 50; i++)
@@ -47,7 +58,10 @@ public sealed class RecoverTests
         Assert.Equal(revision + 5001, (await left.Http.PutAsync("k0", "after")).Revision);
         string newCluster = await ClusterIdAsync(left.Http);
         Assert.NotEqual(oldCluster, newCluster);
-        Assert.Contains(oldCluster, await File.ReadAllTextAsync(Path.Combine(left.DataPath, $"before-{newCluster}", "identity.json")));
+        Assert.Contains(
+            oldCluster,
+            await File.ReadAllTextAsync(Path.Combine(left.DataPath, $"before-{newCluster}", "identity.json"))
+        );
     }
 
     // Defect: they waited for kvctl member add.
@@ -117,7 +131,9 @@ public sealed class RecoverTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1, "--snapshot-log-size", "64KiB");
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "large", new string('v', 100_000));
-        await Eventually.HoldsAsync("there is a snapshot", () => Directory.GetFiles(Path.Combine(node.DataPath, "snapshots"), "*.snap").Length > 0);
+        await Eventually.HoldsAsync("there is a snapshot", () =>
+            Directory.GetFiles(Path.Combine(node.DataPath, "snapshots"), "*.snap").Length > 0
+        );
         await node.StopAsync();
         Directory.Delete(Path.Combine(node.DataPath, "wal"), recursive: true);
         await File.WriteAllTextAsync(Path.Combine(node.DataPath, "older-copy"), "");
@@ -150,15 +166,26 @@ public sealed class RecoverTests
     {
         using IRunningProgram process = Launchers.Any.Start(["recover", .. arguments]);
         int code = await process.ExitCodeAsync();
-        return (code, process.Output.Contains(says)
-            ? true : throw new InvalidOperationException($"Not '{says}', but:\n{process.Output}"));
+        return (
+            code,
+            process.Output.Contains(says)
+                ? true
+                : throw new InvalidOperationException($"Not '{says}', but:\n{process.Output}")
+        );
     }
 
-    private static async Task<string> ClusterIdAsync(NodeClient node) => (await node.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!;
+    private static async Task<string> ClusterIdAsync(NodeClient node) =>
+        (await node.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!;
 
     /// <summary>Every file with its length and the hash of its content.</summary>
-    private static string Describe(string directory)
-        => string.Join('\n', Directory.EnumerateFiles(directory, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
-        .Select(path =>
-            $"{path} {new FileInfo(path).Length} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))}"));
+    private static string Describe(string directory) =>
+        string.Join(
+            '\n',
+            Directory
+                .EnumerateFiles(directory, "*", SearchOption.AllDirectories)
+                .Order(StringComparer.Ordinal)
+                .Select(path =>
+                    $"{path} {new FileInfo(path).Length} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))}"
+                )
+        );
 }

@@ -12,7 +12,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     private int? _usedPort;
     private string? _server;
 
-    // Defect: any node that responded on the port was mistaken for this cluster's, and "up" showed the other cluster's status as its own.
+    // Defect: any node that responded on the port was mistaken for this cluster's, and "up" showed the other cluster's
+    // status as its own.
     [Theory]
     [InlineData(1)]
     [InlineData(103)]
@@ -51,7 +52,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     [Fact]
     public async Task Up_PortTakenMeanwhile_StopsEveryNodeAndWorksWithAnotherBasePort()
     {
-        // It does not listen, so the port seems free until the node wants it. With ProtocolType.Tcp, .NET would let others share the port.
+        // It does not listen, so the port seems free until the node wants it. With ProtocolType.Tcp, .NET would let
+        // others share the port.
         using (var taken = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Unspecified))
         {
             taken.Bind(new IPEndPoint(IPAddress.Loopback, _basePort + 1));
@@ -79,7 +81,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     [Fact]
     public async Task Up_Interrupted_StopsTheNodesThatItStarted()
     {
-        // Three of five initial members never form a cluster, so the script is still waiting for them when it is interrupted.
+        // Three of five initial members never form a cluster, so the script is still waiting for them when it is
+        // interrupted.
         Directory.CreateDirectory(_directory);
         await File.WriteAllTextAsync(Path.Combine(_directory, "cluster.conf"), $"3 {_basePort} 5\n");
         using Process process = Start(_basePort, ["up"]);
@@ -116,7 +119,12 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     [InlineData("sleep 1; echo the log is damaged", true, 1, "n1.log")]
     [InlineData("exit 1", false, 1, "n1 has lost its data")]
     [InlineData(null, true, 2, "set RAFTSTORE")]
-    public async Task Start_NodeCannotRun_FailsAndSaysWhy(string? server, bool hasData, int expectedCode, string expected)
+    public async Task Start_NodeCannotRun_FailsAndSaysWhy(
+        string? server,
+        bool hasData,
+        int expectedCode,
+        string expected
+    )
     {
         Directory.CreateDirectory(Path.Combine(_directory, "run"));
         Directory.CreateDirectory(Path.Combine(_directory, hasData ? "n1" : "n2"));
@@ -218,7 +226,13 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         return (process.ExitCode, output + await errors);
     }
 
-    private Process Start(int basePort, string[] arguments, string? nodeAddress = null, string? directory = null, string timeout = "2m")
+    private Process Start(
+        int basePort,
+        string[] arguments,
+        string? nodeAddress = null,
+        string? directory = null,
+        string timeout = "2m"
+    )
     {
         string script = Path.Combine(ServerProgram.RepositoryRoot, "scripts", "cluster.sh");
 

@@ -92,19 +92,28 @@ public sealed class ScriptTests : IAsyncLifetime
 
     public async ValueTask DisposeAsync() => await RunAsync("cluster.sh", "wipe");
 
-    /// <summary>Waits until the status shows that many healthy nodes. On a busy machine, a node may respond too late at any moment, and then it does not count
-    /// as healthy for a while.</summary>
+    /// <summary>
+    /// Waits until the status shows that many healthy nodes. On a busy machine, a node may respond too late at any
+    /// moment, and then it does not count as healthy for a while.
+    /// </summary>
     private async Task AreHealthyAsync(int count)
     {
         string status = "";
-        await Eventually.HoldsAsync($"{count} nodes are healthy", async () =>
-        {
-            (_, status) = await RunAsync("cluster.sh", "status");
-            return status.Split('\n').Count(line => line.Contains(" healthy")) == count;
-        }, () => status);
+        await Eventually.HoldsAsync(
+            $"{count} nodes are healthy",
+            async () =>
+            {
+                (_, status) = await RunAsync("cluster.sh", "status");
+                return status.Split('\n').Count(line => line.Contains(" healthy")) == count;
+            },
+            () => status
+        );
     }
 
-    /// <summary>Repeats a put that meets a leader change. A leader that is cut off, or stalls, accepts writes whose outcome is unknown.</summary>
+    /// <summary>
+    /// Repeats a put that meets a leader change. A leader that is cut off, or stalls, accepts writes whose outcome is
+    /// unknown.
+    /// </summary>
     private async Task PutInTheEndAsync(string key, string value)
     {
         int code;
@@ -113,8 +122,7 @@ public sealed class ScriptTests : IAsyncLifetime
         do
         {
             (code, output) = await RunAsync("kvctl", "put", key, value);
-        }
-        while (code is 4 or 5 && ++attempts < 20);
+        } while (code is 4 or 5 && ++attempts < 20);
         Assert.True(code == 0, output);
     }
 
@@ -127,7 +135,10 @@ public sealed class ScriptTests : IAsyncLifetime
 
     private async Task<(int Code, string Output)> RunAsync(string script, params string[] arguments)
     {
-        var start = new ProcessStartInfo("bash", [Path.Combine(ServerProgram.RepositoryRoot, "scripts", script), .. arguments])
+        var start = new ProcessStartInfo(
+            "bash",
+            [Path.Combine(ServerProgram.RepositoryRoot, "scripts", script), .. arguments]
+        )
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,
@@ -141,10 +152,14 @@ public sealed class ScriptTests : IAsyncLifetime
                 ["RAFTSTORE_REQUEST_TIMEOUT"] = "14s",
 
                 // As kvctl check does. Defect: the restarted node refused to run with it.
-                ["RAFTSTORE_NODE_ADDRESS"] = arguments is ["start", ['n', char number]] ? $"127.0.0.1:{_basePort + number - '0'}" : null,
+                ["RAFTSTORE_NODE_ADDRESS"] = arguments is ["start", ['n', char number]]
+                    ? $"127.0.0.1:{_basePort + number - '0'}"
+                    : null,
                 ["BASE_PORT"] = _basePort.ToString(),
-                ["KVCTL_ENDPOINTS"] = string.Join(',',
-                    Enumerable.Range(1, 5).Select(node => $"http://127.0.0.1:{_basePort + node}")),
+                ["KVCTL_ENDPOINTS"] = string.Join(
+                    ',',
+                    Enumerable.Range(1, 5).Select(node => $"http://127.0.0.1:{_basePort + node}")
+                ),
             },
         };
         using Process process = Process.Start(start)!;

@@ -19,7 +19,13 @@ public sealed class SettingsTests
     {
         string data = Path.Combine(Path.GetTempPath(), $"raftstore-settings-{Guid.NewGuid():n}");
 
-        using var server = Launchers.Any.Start(["--data", data, .. flag == "--name" ? Array.Empty<string>() : ["--name", "n1"], flag, value]);
+        using var server = Launchers.Any.Start([
+            "--data",
+            data,
+            .. flag == "--name" ? Array.Empty<string>() : ["--name", "n1"],
+            flag,
+            value,
+        ]);
 
         Assert.Equal(2, await server.ExitCodeAsync());
         Assert.Contains(named, server.Output);
@@ -33,8 +39,21 @@ public sealed class SettingsTests
 
         Assert.Equal(0, await server.ExitCodeAsync());
         Assert.All(
-            ["--name", "--data", "--listen", "--peer-listen", "--cluster", "--advertise", "--peer-advertise", "--allowed-hosts", "--insecure",
-                "--heartbeat-interval", "--request-timeout", "--max-memory"],
-            flag => Assert.Contains(flag, server.Output));
+            [
+                "--name",
+                "--data",
+                "--listen",
+                "--peer-listen",
+                "--cluster",
+                "--advertise",
+                "--peer-advertise",
+                "--allowed-hosts",
+                "--insecure",
+                "--heartbeat-interval",
+                "--request-timeout",
+                "--max-memory",
+            ],
+            flag => Assert.Contains(flag, server.Output)
+        );
     }
 }

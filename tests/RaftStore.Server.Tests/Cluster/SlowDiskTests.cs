@@ -14,7 +14,11 @@ public sealed class SlowDiskTests
     [Fact]
     public async Task FollowersDisk_Hangs_ItStillServesReadsAndWrites()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, ["--enable-fault-injection", .. TestCluster.LongTimeouts]);
+        using TestCluster cluster = await TestCluster.StartAsync(
+            Launchers.Any,
+            3,
+            ["--enable-fault-injection", .. TestCluster.LongTimeouts]
+        );
         TestNode follower = await cluster.FollowerAsync();
         await cluster.PutAsync(follower, "k", "before");
         await follower.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"stallLogMs":{{HangMs}}}""");
@@ -26,7 +30,10 @@ public sealed class SlowDiskTests
         }
 
         long durable = await TestCluster.StatusNumberAsync(follower, "durableIndex");
-        Assert.True(await TestCluster.StatusNumberAsync(follower, "appliedIndex") >= durable + 50, $"its disk did not hang: {cluster.Logs}");
+        Assert.True(
+            await TestCluster.StatusNumberAsync(follower, "appliedIndex") >= durable + 50,
+            $"its disk did not hang: {cluster.Logs}"
+        );
 
         // If it is killed now, it starts with less than readers had already seen, and gets the rest again.
         follower.Kill();
@@ -34,7 +41,8 @@ public sealed class SlowDiskTests
         Assert.Equal("99", (await cluster.GetAsync(follower, "k")).Value);
     }
 
-    // Raft lets a node send nothing in a term that is not on its disk, so it cannot ask the new leader for a read index.
+    // Raft lets a node send nothing in a term that is not on its disk, so it cannot ask the new leader for a read
+    // index.
     [Fact]
     public async Task FollowersDisk_HangsAcrossAnElection_ItIsOutOfServiceUntilTheDiskWorks()
     {
@@ -49,7 +57,9 @@ public sealed class SlowDiskTests
 
         await cluster.HoldsAsync("the probe fails, and names the disk", async () =>
             await hung.Http.SendJsonAsync(HttpMethod.Get, "/readyz?verbose", null) is (503, var probe)
-            && probe.Contains("[-]linearizable_read") && probe.Contains("[!]disk_io"));
+            && probe.Contains("[-]linearizable_read")
+            && probe.Contains("[!]disk_io")
+        );
         Assert.NotEqual(Outcome.Done, (await hung.Http.GetAsync("k")).Outcome);
 
         await hung.Http.ExpectOkAsync(HttpMethod.Delete, "/v1/faults");
@@ -57,7 +67,8 @@ public sealed class SlowDiskTests
         Assert.Equal("after", (await cluster.GetAsync(hung, "k")).Value);
     }
 
-    // Defect: the whole snapshot was synced at once. The log's syncs waited behind it, writes failed, and the leader considered its disk dead.
+    // Defect: the whole snapshot was synced at once. The log's syncs waited behind it, writes failed, and the leader
+    // considered its disk dead.
     [Fact]
     [Trait("Category", "Extended")]
     public async Task LargeSnapshot_OnASlowDisk_DisturbsNeitherWritesNorLeader()
@@ -71,7 +82,8 @@ public sealed class SlowDiskTests
         await cluster.AllReadyAsync();
         string value = new('v', ValueBytes);
         await Task.WhenAll(
-            Enumerable.Range(0, Values).Select(number => cluster.PutAsync(node, $"large{number}", value)));
+            Enumerable.Range(0, Values).Select(number => cluster.PutAsync(node, $"large{number}", value))
+        );
         Assert.Equal(0, await node.StopAsync());
 
         disk.SlowDown(DiskBytesPerSecond);

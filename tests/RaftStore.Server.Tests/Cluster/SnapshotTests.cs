@@ -23,7 +23,15 @@ public sealed class SnapshotTests
             }
         });
 
-        (int code, string output) = await InProcessKvctl.RunAsync("snapshot", "save", file, "-o", "json", "--endpoints", follower.ClientAddress);
+        (int code, string output) = await InProcessKvctl.RunAsync(
+            "snapshot",
+            "save",
+            file,
+            "-o",
+            "json",
+            "--endpoints",
+            follower.ClientAddress
+        );
         await enough.CancelAsync();
         await writing;
         Assert.True(code == 0, output);
@@ -34,8 +42,16 @@ public sealed class SnapshotTests
         (code, output) = await InProcessKvctl.RunAsync("snapshot", "restore", file, "--data", data, "--name", "r1");
         Assert.True(code == 0, output);
         using var node = new NodeClient($"http://127.0.0.1:{Ports.Next()}");
-        using IRunningProgram process = Launchers.Any.Start(
-            ["--name", "r1", "--data", data, "--listen", node.Address, "--peer-listen", $"127.0.0.1:{Ports.Next()}"]);
+        using IRunningProgram process = Launchers.Any.Start([
+            "--name",
+            "r1",
+            "--data",
+            data,
+            "--listen",
+            node.Address,
+            "--peer-listen",
+            $"127.0.0.1:{Ports.Next()}",
+        ]);
         await cluster.HoldsAsync("the restored node is ready", node.IsReadyAsync);
 
         NodeResponse read = await node.GetAsync("k");

@@ -7,7 +7,8 @@ namespace RaftStore.Cluster.Tests;
 /// <summary>Connections on which nothing more happens.</summary>
 public sealed class StalledClientTests
 {
-    // Defect: it waited for them until the shutdown's timeout. That is ten minutes here, so the test ends only if it does not.
+    // Defect: it waited for them until the shutdown's timeout. That is ten minutes here, so the test ends only if it
+    // does not.
     [Theory]
     [InlineData("")]
     [InlineData("PR")]
@@ -33,11 +34,11 @@ public sealed class StalledClientTests
         using Socket socket = await ConnectAsync(cluster.Nodes[0].PeerPort, sent);
 
         using CancellationTokenSource deadline = new(Eventually.Deadline);
-        while (await socket.ReceiveAsync(new byte[1024], deadline.Token) > 0)
-        {
-        }
+        while (await socket.ReceiveAsync(new byte[1024], deadline.Token) > 0) { }
 
-        await cluster.HoldsAsync("it is logged", () => Task.FromResult(cluster.Logs.Contains($"{socket.LocalEndPoint}")));
+        await cluster.HoldsAsync("it is logged", () =>
+            Task.FromResult(cluster.Logs.Contains($"{socket.LocalEndPoint}"))
+        );
     }
 
     private static async Task<Socket> ConnectAsync(int port, string sent)

@@ -15,24 +15,37 @@ public sealed class UnfinishedBodiesTests
     public async Task UnfinishedPuts_NodeWithLittleMemory_KeepsServing(int count, int valueBytes)
     {
         // Long elections, because this tests memory and not the speed of the machine.
-        using var cluster = new TestCluster(1, "--heartbeat-interval", "200ms", "--election-timeout-min", "8s", "--election-timeout-max", "10s");
+        using var cluster = new TestCluster(
+            1,
+            "--heartbeat-interval",
+            "200ms",
+            "--election-timeout-min",
+            "8s",
+            "--election-timeout-max",
+            "10s"
+        );
         TestNode node = cluster.Nodes[0];
         node.Start(["env", "DOTNET_GCHeapHardLimit=10000000"]);
         await cluster.AllReadyAsync();
         long term = await cluster.TermAsync();
         byte[] request = Encoding.ASCII.GetBytes(
-            $"PUT /v1/kv/endless HTTP/1.1\r\nHost: localhost\r\nContent-Length: {valueBytes}\r\n\r\n{new string('x', valueBytes - 6)}");
+            $"PUT /v1/kv/endless HTTP/1.1\r\nHost: localhost\r\nContent-Length: {valueBytes}\r\n\r\n{new string('x', valueBytes - 6)}"
+        );
         List<Socket> clients = [];
         try
         {
             foreach (int[] some in Enumerable.Range(0, count).Chunk(100))
             {
-                Socket[] more = [.. some.Select(_ => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp))];
+                Socket[] more =
+                [
+                    .. some.Select(_ => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)),
+                ];
                 clients.AddRange(more);
                 await Task.WhenAll(more.Select(client => BeginAsync(client, node.ClientPort, request)));
             }
 
-            // This value is long enough to count towards the limit on unfinished bodies. The node must still accept it while all the others are unfinished.
+            // This value is long enough to count towards the limit on unfinished bodies. The node must still accept it
+            // while all the others are unfinished.
             string value = new('v', 200_000);
             await cluster.PutAsync(node, "honest", value);
             Assert.Equal(value, (await cluster.GetAsync(node, "honest")).Value);

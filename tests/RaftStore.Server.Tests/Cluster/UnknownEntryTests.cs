@@ -9,7 +9,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Committed entries that cannot be applied. A node that skipped one would differ from those that can apply it, so it stops (exit code 5).</summary>
+/// <summary>
+/// Committed entries that cannot be applied. A node that skipped one would differ from those that can apply it, so it
+/// stops (exit code 5).
+/// </summary>
 public sealed class UnknownEntryTests
 {
     [Fact]
@@ -39,12 +42,19 @@ public sealed class UnknownEntryTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         Assert.Equal(0, await node.StopAsync());
-        AppendTo(node.DataPath, new UpgradeRulesCommand(RulesVersion.Latest + 1).Encode().ToArray(), clusterTimeMs: null);
+        AppendTo(
+            node.DataPath,
+            new UpgradeRulesCommand(RulesVersion.Latest + 1).Encode().ToArray(),
+            clusterTimeMs: null
+        );
 
         node.Start();
 
         Assert.Equal(3, await node.Server.ExitCodeAsync());
-        Assert.Contains($"This build is too old: the cluster uses rules version {RulesVersion.Latest + 1:D}", LastLine(node));
+        Assert.Contains(
+            $"This build is too old: the cluster uses rules version {RulesVersion.Latest + 1:D}",
+            LastLine(node)
+        );
     }
 
     [Fact]
@@ -116,17 +126,37 @@ public sealed class UnknownEntryTests
 
     /// <summary>Appends an entry to the log, as the node itself would have written it.</summary>
     /// <param name="clusterTimeMs">The cluster time of its batch; null for the same as before.</param>
-    /// <param name="isCommitted">False to have the entry applied after the next election, and not during recovery.</param>
+    /// <param name="isCommitted">
+    /// False to have the entry applied after the next election, and not during recovery.
+    /// </param>
     /// <returns>Its index.</returns>
     private static long AppendTo(string path, byte[] command, long? clusterTimeMs, bool isCommitted = true)
     {
         PosixFileSystem files = new();
         using DataDirectory directory = DataDirectory.Open(files, path);
-        using WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, directory.Identity!.Cluster, new WalOptions(), EntryId.Zero,
-            out RecoveredLog found);
+        using WriteAheadLog log = WriteAheadLog.Open(
+            files,
+            directory.WalPath,
+            directory.Identity!.Cluster,
+            new WalOptions(),
+            EntryId.Zero,
+            out RecoveredLog found
+        );
         EntryBatch last = found.Batches[^1];
-        EntryBatch batch = EntryBatch.Seal(new EntryId(last.LastIndex + 1, last.Term), clusterTimeMs ?? last.ClusterTimeMs, EntryKind.Command, [command]);
-        log.Append(new PersistRequest { Token = new PersistToken(1), Batches = [batch], CommitIndex = isCommitted ? batch.LastIndex : last.LastIndex });
+        EntryBatch batch = EntryBatch.Seal(
+            new EntryId(last.LastIndex + 1, last.Term),
+            clusterTimeMs ?? last.ClusterTimeMs,
+            EntryKind.Command,
+            [command]
+        );
+        log.Append(
+            new PersistRequest
+            {
+                Token = new PersistToken(1),
+                Batches = [batch],
+                CommitIndex = isCommitted ? batch.LastIndex : last.LastIndex,
+            }
+        );
         log.Sync();
         return batch.LastIndex;
     }
@@ -135,7 +165,13 @@ public sealed class UnknownEntryTests
     {
         PosixFileSystem files = new();
         using DataDirectory directory = DataDirectory.Open(files, path);
-        RecoveredLog found = WriteAheadLog.Read(files, directory.WalPath, directory.Identity!.Cluster, new WalOptions(), EntryId.Zero);
+        RecoveredLog found = WriteAheadLog.Read(
+            files,
+            directory.WalPath,
+            directory.Identity!.Cluster,
+            new WalOptions(),
+            EntryId.Zero
+        );
         List<string> entries = [];
         foreach (EntryBatch batch in found.Batches)
         {

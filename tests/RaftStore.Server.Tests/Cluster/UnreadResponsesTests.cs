@@ -17,7 +17,15 @@ public sealed class UnreadResponsesTests
     public async Task UnreadResponses_NodeWithLittleMemory_KeepsServing(string target)
     {
         // Long elections, because this tests memory and not the speed of the machine.
-        using var cluster = new TestCluster(1, "--heartbeat-interval", "200ms", "--election-timeout-min", "8s", "--election-timeout-max", "10s");
+        using var cluster = new TestCluster(
+            1,
+            "--heartbeat-interval",
+            "200ms",
+            "--election-timeout-min",
+            "8s",
+            "--election-timeout-max",
+            "10s"
+        );
         TestNode node = cluster.Nodes[0];
         node.Start(["env", "DOTNET_GCHeapHardLimit=10000000"]);
         await cluster.AllReadyAsync();
@@ -29,18 +37,27 @@ public sealed class UnreadResponsesTests
         }
 
         // Far more responses than the kernel can buffer for the node.
-        byte[] requests = Encoding.ASCII.GetBytes(string.Concat(Enumerable.Repeat($"GET {target} HTTP/1.1\r\nHost: localhost\r\n\r\n", 400)));
+        byte[] requests = Encoding.ASCII.GetBytes(
+            string.Concat(Enumerable.Repeat($"GET {target} HTTP/1.1\r\nHost: localhost\r\n\r\n", 400))
+        );
         List<Socket> clients = [];
         try
         {
             foreach (int[] some in Enumerable.Range(0, 2000).Chunk(100))
             {
-                Socket[] more = [.. some.Select(_ => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = 4096 })];
+                Socket[] more =
+                [
+                    .. some.Select(_ => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)
+                    {
+                        ReceiveBufferSize = 4096,
+                    }),
+                ];
                 clients.AddRange(more);
                 await Task.WhenAll(more.Select(client => AskAsync(client, node.ClientPort, requests)));
             }
 
-            // While the other clients are stalled, this write must not take too long, and the node must have enough memory for it.
+            // While the other clients are stalled, this write must not take too long, and the node must have enough
+            // memory for it.
             string value = new('v', 200_000);
             await cluster.PutAsync(node, "honest", value);
             Assert.True(node.IsRunning, node.Output);

@@ -48,12 +48,30 @@ public sealed class VanishedFilesTests
             Assert.False(await node.Http.IsReadyAsync());
         }
 
-        string[] save = ["snapshot", "save", Path.Combine(cluster.Directory, "rescue.snap"), "--consistency", "stale", "--endpoints", leader.ClientAddress];
+        string[] save =
+        [
+            "snapshot",
+            "save",
+            Path.Combine(cluster.Directory, "rescue.snap"),
+            "--consistency",
+            "stale",
+            "--endpoints",
+            leader.ClientAddress,
+        ];
         Dictionary<string, string> environment = new() { ["KVCTL_TIMEOUT"] = "40s", ["KVCTL_PASSWORD"] = "secret" };
-        using InProcessRun kvctl = new(run => CommandRunner.RunAsync(
-            [.. save, "--cacert", cluster.Certificates!.CaFile, "--user", "root"],
-            new CommandIo { Input = Stream.Null, Output = run.Stream, Error = run.Writer, Environment = environment.GetValueOrDefault },
-            run.Stopping));
+        using InProcessRun kvctl = new(run =>
+            CommandRunner.RunAsync(
+                [.. save, "--cacert", cluster.Certificates!.CaFile, "--user", "root"],
+                new CommandIo
+                {
+                    Input = Stream.Null,
+                    Output = run.Stream,
+                    Error = run.Writer,
+                    Environment = environment.GetValueOrDefault,
+                },
+                run.Stopping
+            )
+        );
         Assert.True(await kvctl.ExitCodeAsync() == 0, kvctl.Output);
         Assert.Contains($"saved revision {revision} ", kvctl.Output);
 

@@ -24,7 +24,10 @@ public sealed class WrongClusterTests
         await first.StopAsync();
         (code, output) = await InProcessKvctl.RunAsync(put);
         Assert.True(code == Usage, output);
-        Assert.Contains($"127.0.0.1:{second.ClientPort} belongs to cluster {otherId}, which has no member at 127.0.0.1:{first.ClientPort}", output);
+        Assert.Contains(
+            $"127.0.0.1:{second.ClientPort} belongs to cluster {otherId}, which has no member at 127.0.0.1:{first.ClientPort}",
+            output
+        );
         Assert.Null((await other.GetAsync(second, "k")).Value);
 
         (code, output) = await InProcessKvctl.RunAsync([.. put, "--cluster-id", otherId]);

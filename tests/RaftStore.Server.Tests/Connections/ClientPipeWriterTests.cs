@@ -21,7 +21,8 @@ public sealed class ClientPipeWriterTests
     private readonly FakeTimeProvider _time = new();
     private readonly MemoryLimiter _unread;
 
-    public ClientPipeWriterTests() => (_unread = new(Supervisors.Strict(_time)) { ThresholdFactor = 1 }).Resize(8 * ConnectionMemory.StepBytes);
+    public ClientPipeWriterTests() =>
+        (_unread = new(Supervisors.Strict(_time)) { ThresholdFactor = 1 }).Resize(8 * ConnectionMemory.StepBytes);
 
     [Fact]
     public async Task Response_Unread_HoldsAPermitUntilRead()
@@ -194,7 +195,10 @@ public sealed class ClientPipeWriterTests
     public async Task Response_OverTls_LeavesWholeInFewRecordsAndSends(int bytes, int records, int sends)
     {
         CountingStream wire = new();
-        DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
+        DefaultConnectionContext connection = new()
+        {
+            Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)),
+        };
         ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter(), NullLogger.Instance);
         CountingStream tls = new(connection.Transport.Output);
         connection.Transport = new Transport(connection.Transport.Input, PipeWriter.Create(tls));
@@ -219,7 +223,10 @@ public sealed class ClientPipeWriterTests
     public async Task Responses_AloneOrTogether_ArriveInOrderBeforeTheConnectionEnds(int maxUnsent)
     {
         CountingStream wire = new();
-        DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
+        DefaultConnectionContext connection = new()
+        {
+            Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)),
+        };
         ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter(), NullLogger.Instance);
         ConnectionMemory memory = connection.Features.Get<ClientPipeWriter>()!.Memory;
         byte[] responses = new byte[1 << 20];
@@ -249,7 +256,10 @@ public sealed class ClientPipeWriterTests
         // A write to this socket ends only when its bytes are read.
         Pipe socket = new(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
         CountingStream wire = new(socket.Writer);
-        DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
+        DefaultConnectionContext connection = new()
+        {
+            Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)),
+        };
         ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter(), NullLogger.Instance);
         connection.Features.Get<ClientPipeWriter>()!.Memory.AddUnsentResponses(20);
 
@@ -266,14 +276,20 @@ public sealed class ClientPipeWriterTests
         Assert.InRange(wire.Writes, 1, 2);
     }
 
-    /// <summary>Counts calls. With a <paramref name="next"/> writer, it passes on and flushes each write, as TLS does with a record.</summary>
+    /// <summary>
+    /// Counts calls. With a <paramref name="next"/> writer, it passes on and flushes each write, as TLS does with a
+    /// record.
+    /// </summary>
     private sealed class CountingStream(PipeWriter? next = null) : MemoryStream
     {
         public int Writes { get; private set; }
 
         public int Flushes { get; private set; }
 
-        public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+        public override async ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
         {
             Writes++;
             Write(buffer.Span);
@@ -292,20 +308,25 @@ public sealed class ClientPipeWriterTests
     {
         public const int BufferBytes = 1000;
 
-        private readonly Pipe _responses = new(new PipeOptions(pauseWriterThreshold: BufferBytes, resumeWriterThreshold: 1));
+        private readonly Pipe _responses = new(
+            new PipeOptions(pauseWriterThreshold: BufferBytes, resumeWriterThreshold: 1)
+        );
         private readonly PipeWriter _output;
         private readonly ClientPipeWriter? _feature;
 
-        public static readonly ClientLimits NoLimits = new(new ServerSettings
-        {
-            Name = "",
-            DataPath = "",
-            Listen = [],
-            PeerListen = "",
-            InitialMembers = [],
-            Advertise = "",
-            PeerAdvertise = "",
-        }, TimeProvider.System);
+        public static readonly ClientLimits NoLimits = new(
+            new ServerSettings
+            {
+                Name = "",
+                DataPath = "",
+                Listen = [],
+                PeerListen = "",
+                InitialMembers = [],
+                Advertise = "",
+                PeerAdvertise = "",
+            },
+            TimeProvider.System
+        );
 
         public Client(MemoryLimiter unread, byte address)
         {
@@ -333,7 +354,8 @@ public sealed class ClientPipeWriterTests
 
         public void SendAs(long account) => _feature!.NoteClient(new ClientId(account, null));
 
-        public async Task ReadAllAsync() => _responses.Reader.AdvanceTo((await _responses.Reader.ReadAsync()).Buffer.End);
+        public async Task ReadAllAsync() =>
+            _responses.Reader.AdvanceTo((await _responses.Reader.ReadAsync()).Buffer.End);
 
         public bool HasRoom()
         {

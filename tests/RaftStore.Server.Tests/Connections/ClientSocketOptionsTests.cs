@@ -18,7 +18,10 @@ public sealed class ClientSocketOptionsTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("max-memory", "128MiB"));
         MemoryLimiter watches = server.Service<MemoryBudget>().Streams;
-        using Socket client = new(SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(enable: true, seconds: 0) };
+        using Socket client = new(SocketType.Stream, ProtocolType.Tcp)
+        {
+            LingerState = new LingerOption(enable: true, seconds: 0),
+        };
         await client.ConnectAsync(server.BaseAddress.Host, server.BaseAddress.Port);
         await client.SendAsync("GET /v1/watch?key=a&progress=10m HTTP/1.1\r\nHost: localhost\r\n\r\n"u8.ToArray());
         await client.ReceiveAsync(new byte[1000]);

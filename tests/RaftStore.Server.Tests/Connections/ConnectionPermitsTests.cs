@@ -19,5 +19,6 @@ public sealed class ConnectionPermitsTests
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static void TakeAndForget(RateLimiter limit) => _ = new ConnectionPermits(limit.AttemptAcquire(), limit.AttemptAcquire(), Supervisors.Strict());
+    private static void TakeAndForget(RateLimiter limit) =>
+        _ = new ConnectionPermits(limit.AttemptAcquire(), limit.AttemptAcquire(), Supervisors.Strict());
 }

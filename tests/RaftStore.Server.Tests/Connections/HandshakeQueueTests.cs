@@ -17,7 +17,9 @@ public sealed class HandshakeQueueTests
         HandshakeQueue.Handshake[] handshakes = [.. Enumerable.Range(0, 50).Select(_ => _queue.Begin())];
         ConcurrentQueue<int> steps = [];
 
-        Task[] running = await WhileBusyAsync(() => Enumerable.Range(0, handshakes.Length).Reverse().Select(TwoStepsAsync).ToArray());
+        Task[] running = await WhileBusyAsync(() =>
+            Enumerable.Range(0, handshakes.Length).Reverse().Select(TwoStepsAsync).ToArray()
+        );
         await Task.WhenAll(running).WaitAsync(Eventually.Deadline);
 
         Assert.Equal(Enumerable.Range(0, 2 * handshakes.Length).Select(step => step / 2), steps);

@@ -9,7 +9,15 @@ namespace RaftStore.Server.Tests.Connections;
 /// <summary>Floods of HTTP/2 frames, and busy clients that must not be taken for one.</summary>
 public sealed class Http2FrameRateLimiterTests
 {
-    private const byte Data = 0, Headers = 1, Priority = 2, Reset = 3, Settings = 4, Ping = 6, WindowUpdate = 8, Continuation = 9, Unknown = 99;
+    private const byte Data = 0,
+        Headers = 1,
+        Priority = 2,
+        Reset = 3,
+        Settings = 4,
+        Ping = 6,
+        WindowUpdate = 8,
+        Continuation = 9,
+        Unknown = 99;
 
     private const int MaxStreams = 2048;
 
@@ -42,7 +50,12 @@ public sealed class Http2FrameRateLimiterTests
     public void Streams_ResetAtOnceOrMalformed_AreLimited(bool isReset)
     {
         int count = 0;
-        for (; count < 5000 && Take([.. Frame(Headers, (2 * count) + 1, 20), .. isReset ? Frame(Reset, (2 * count) + 1, 4) : []]); count++)
+        for (
+            ;
+            count < 5000
+                && Take([.. Frame(Headers, (2 * count) + 1, 20), .. isReset ? Frame(Reset, (2 * count) + 1, 4) : []]);
+            count++
+        )
         {
             if (isReset)
             {
@@ -58,7 +71,13 @@ public sealed class Http2FrameRateLimiterTests
     {
         _budget.NoteGrpcCall();
 
-        Assert.True(Take(Many(50_000, stream => [.. Frame(Headers, stream, 20), .. Frame(Data, stream, 30), .. Frame(Reset, stream, 4)])));
+        Assert.True(
+            Take(
+                Many(50_000, stream =>
+                    [.. Frame(Headers, stream, 20), .. Frame(Data, stream, 30), .. Frame(Reset, stream, 4)]
+                )
+            )
+        );
         Assert.False(Take(Many(Http2FrameRateLimiter.WastePerSecond + 1, _ => Frame(Settings, 0, 6))));
     }
 
@@ -76,7 +95,8 @@ public sealed class Http2FrameRateLimiterTests
     public void Settings_FewButLong_AreLimited() => Assert.False(Take(Many(5, _ => Frame(Settings, 0, 16_380))));
 
     [Fact]
-    public void Data_OnlyPadding_IsLimited() => Assert.False(Take(Many(Http2FrameRateLimiter.WastePerSecond + 1, _ => [0, 0, 1, Data, 8, 0, 0, 0, 1, 0])));
+    public void Data_OnlyPadding_IsLimited() =>
+        Assert.False(Take(Many(Http2FrameRateLimiter.WastePerSecond + 1, _ => [0, 0, 1, Data, 8, 0, 0, 0, 1, 0])));
 
     [Fact]
     public void BusyClient_PingsAndCancelsAfterEachResponse_IsNotLimited()
@@ -90,12 +110,16 @@ public sealed class Http2FrameRateLimiterTests
     }
 
     [Fact]
-    public void WindowUpdates_ForWhatWasSent_AreNotLimited() => Assert.True(Take(Many(20_000, _ => Frame(WindowUpdate, 0, 4)), sentBytes: 100_000));
+    public void WindowUpdates_ForWhatWasSent_AreNotLimited() =>
+        Assert.True(Take(Many(20_000, _ => Frame(WindowUpdate, 0, 4)), sentBytes: 100_000));
 
     [Fact]
     public void Frames_CutAtEveryByte_CountTheSame()
     {
-        Assert.All(Many(Http2FrameRateLimiter.WastePerSecond, _ => [.. Frame(Data, 1, 30), .. Frame(Settings, 0, 6)]), one => Assert.True(Take([one])));
+        Assert.All(
+            Many(Http2FrameRateLimiter.WastePerSecond, _ => [.. Frame(Data, 1, 30), .. Frame(Settings, 0, 6)]),
+            one => Assert.True(Take([one]))
+        );
         Assert.False(Take(Frame(Settings, 0, 0)));
     }
 
@@ -108,7 +132,9 @@ public sealed class Http2FrameRateLimiterTests
         await AssertFloodIsClosedAsync(connection.GetStream());
     }
 
-    /// <summary>Sends pings and reads the responses, so that nothing else gives the server a reason to close the connection.</summary>
+    /// <summary>
+    /// Sends pings and reads the responses, so that nothing else gives the server a reason to close the connection.
+    /// </summary>
     internal static async Task AssertFloodIsClosedAsync(Stream connection)
     {
         byte[] pings = Many(100, _ => Frame(Ping, 0, 8));
@@ -127,7 +153,8 @@ public sealed class Http2FrameRateLimiterTests
         }
     }
 
-    private static byte[] Many(int count, Func<int, byte[]> ofStream) => [.. Enumerable.Range(0, count).SelectMany(i => ofStream((2 * i) + 1))];
+    private static byte[] Many(int count, Func<int, byte[]> ofStream) =>
+        [.. Enumerable.Range(0, count).SelectMany(i => ofStream((2 * i) + 1))];
 
     private static byte[] Frame(byte type, int stream, int length)
     {
@@ -137,5 +164,6 @@ public sealed class Http2FrameRateLimiterTests
         return frame;
     }
 
-    private bool Take(byte[] bytes, long sentBytes = 0, long nowMs = 0) => _budget.TryTake(new ReadOnlySequence<byte>(bytes), sentBytes, nowMs);
+    private bool Take(byte[] bytes, long sentBytes = 0, long nowMs = 0) =>
+        _budget.TryTake(new ReadOnlySequence<byte>(bytes), sentBytes, nowMs);
 }

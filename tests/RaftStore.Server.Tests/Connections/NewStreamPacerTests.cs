@@ -14,7 +14,12 @@ public sealed class NewStreamPacerTests
 
     /// <summary>The preface, and 50 HEADERS frames.</summary>
     private static readonly byte[] Burst =
-        [.. new byte[PrefaceBytes], .. Enumerable.Range(0, 50).SelectMany(stream => new byte[] { 0, 0, 1, 1, 5, 0, 0, 0, (byte)((2 * stream) + 1), 1 })];
+    [
+        .. new byte[PrefaceBytes],
+        .. Enumerable
+            .Range(0, 50)
+            .SelectMany(stream => new byte[] { 0, 0, 1, 1, 5, 0, 0, 0, (byte)((2 * stream) + 1), 1 }),
+    ];
 
     [Fact]
     public async Task Bursts_OnSeveralConnections_DivideTheNewStreams()
@@ -30,7 +35,8 @@ public sealed class NewStreamPacerTests
         Assert.Equal(12 * FrameBytes, await ReadAsync(first));
     }
 
-    // A stream that was counted after its handler had begun passed for a rejected one, and the end of its handler then reset it.
+    // A stream that was counted after its handler had begun passed for a rejected one, and the end of its handler then
+    // reset it.
     [Fact]
     public async Task Handlers_ThatBeginBeforeTheirReadIsConsumed_AreNotTakenForRejectedStreams()
     {
@@ -56,7 +62,10 @@ public sealed class NewStreamPacerTests
             Http2FrameRateLimiter frames = new(maxStreams: 100);
             frames.TryTake(new ReadOnlySequence<byte>(Burst[..taken]), sentBytes: 0, nowMs: 0);
 
-            Assert.Equal(PrefaceBytes + (3 * FrameBytes) - taken, frames.LengthOfStreams(new ReadOnlySequence<byte>(Burst[taken..]), streams: 3));
+            Assert.Equal(
+                PrefaceBytes + (3 * FrameBytes) - taken,
+                frames.LengthOfStreams(new ReadOnlySequence<byte>(Burst[taken..]), streams: 3)
+            );
         }
     }
 
@@ -64,9 +73,24 @@ public sealed class NewStreamPacerTests
     {
         Transport transport = new(PipeReader.Create(new ReadOnlySequence<byte>(Burst)), new Pipe().Writer);
         DefaultConnectionContext connection = new() { Transport = transport };
-        ClientPipeWriter output = new(connection, client: default!, meter: null, new ActiveClientCounter(), Supervisors.Strict(), NullLogger.Instance);
+        ClientPipeWriter output = new(
+            connection,
+            client: default!,
+            meter: null,
+            new ActiveClientCounter(),
+            Supervisors.Strict(),
+            NullLogger.Instance
+        );
         Http2FrameRateLimiter frames = new(maxStreams: 100, retained);
-        return new Http2FrameCountingReader(connection, transport, output, frames, retained ?? new RetainedStreams(output.Memory), pacer, NullLogger.Instance);
+        return new Http2FrameCountingReader(
+            connection,
+            transport,
+            output,
+            frames,
+            retained ?? new RetainedStreams(output.Memory),
+            pacer,
+            NullLogger.Instance
+        );
     }
 
     private static async Task<long> ReadAsync(PipeReader reader)

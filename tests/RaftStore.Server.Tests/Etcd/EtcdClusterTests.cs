@@ -11,11 +11,23 @@ public sealed class EtcdClusterTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
-        MemberAddResponse added = await etcd.CallAsync(EtcdMethods.MemberAdd, new MemberAddRequest { PeerUrls = ["http://127.0.0.1:1"], IsLearner = true });
+        MemberAddResponse added = await etcd.CallAsync(
+            EtcdMethods.MemberAdd,
+            new MemberAddRequest { PeerUrls = ["http://127.0.0.1:1"], IsLearner = true }
+        );
 
-        Assert.Equal("etcdserver: can only promote a learner member which is in sync with leader",
-            (await etcd.RefusalAsync(EtcdMethods.MemberPromote, new MemberIdRequest { Id = added.Member!.Id })).Message);
-        Assert.Equal("etcdserver: too many learner members in cluster",
-            (await etcd.RefusalAsync(EtcdMethods.MemberAdd, new MemberAddRequest { PeerUrls = ["http://127.0.0.1:2"], IsLearner = true })).Message);
+        Assert.Equal(
+            "etcdserver: can only promote a learner member which is in sync with leader",
+            (await etcd.RefusalAsync(EtcdMethods.MemberPromote, new MemberIdRequest { Id = added.Member!.Id })).Message
+        );
+        Assert.Equal(
+            "etcdserver: too many learner members in cluster",
+            (
+                await etcd.RefusalAsync(
+                    EtcdMethods.MemberAdd,
+                    new MemberAddRequest { PeerUrls = ["http://127.0.0.1:2"], IsLearner = true }
+                )
+            ).Message
+        );
     }
 }

@@ -7,7 +7,9 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
 
-/// <summary>Unusual requests to a new store with default settings. The expected values are what etcd 3.5.30 returns.</summary>
+/// <summary>
+/// Unusual requests to a new store with default settings. The expected values are what etcd 3.5.30 returns.
+/// </summary>
 public sealed class EtcdCornerTests : IAsyncLifetime
 {
     private TestServer _server = null!;
@@ -36,14 +38,24 @@ public sealed class EtcdCornerTests : IAsyncLifetime
 
         Assert.Equal(1_400_000, (await _etcd.ListAsync("k")).Kvs![0].Value.Length);
         Assert.Equal(2, await CountPagesAsync(""));
-        Assert.Equal(1, (await _etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes(longest) })).Deleted);
-        Assert.Contains("65536", (await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes(longest + "k") })).Message);
-        Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"),
-            await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k"), Value = new byte[1_600_000] }));
+        Assert.Equal(
+            1,
+            (await _etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes(longest) })).Deleted
+        );
+        Assert.Contains(
+            "65536",
+            (await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes(longest + "k") })).Message
+        );
+        Assert.Equal(
+            (StatusCode.InvalidArgument, "etcdserver: request is too large"),
+            await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k"), Value = new byte[1_600_000] })
+        );
 
         async Task<int> CountPagesAsync(string more) =>
-            (await _server.Client.GetAsync("/v1/kv?prefix=k&limit=1&keys_only=true" + more).JsonAsync())["cursor"] is { } cursor
-                ? 1 + await CountPagesAsync($"&cursor={cursor}") : 1;
+            (await _server.Client.GetAsync("/v1/kv?prefix=k&limit=1&keys_only=true" + more).JsonAsync())["cursor"]
+                is { } cursor
+                ? 1 + await CountPagesAsync($"&cursor={cursor}")
+                : 1;
     }
 
     [Fact]
@@ -54,11 +66,27 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         // 60 nested transactions and 60 puts in each are 120 operations, as etcd counts.
         foreach (int[] batch in Enumerable.Range(0, 20_000).Chunk(3600))
         {
-            await TxnAsync([.. batch.Chunk(60).Select(part => new RequestOp { RequestTxn = new() { Success = [.. part.Select(i => Put($"k{i}", lease))] } })]);
+            await TxnAsync([
+                .. batch
+                    .Chunk(60)
+                    .Select(part => new RequestOp
+                    {
+                        RequestTxn = new() { Success = [.. part.Select(i => Put($"k{i}", lease))] },
+                    }),
+            ]);
         }
 
-        TxnResponse read = await TxnAsync(Put("other"), new RequestOp { RequestRange = new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") } });
-        LeaseRevokeResponse revoked = await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
+        TxnResponse read = await TxnAsync(
+            Put("other"),
+            new RequestOp
+            {
+                RequestRange = new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") },
+            }
+        );
+        LeaseRevokeResponse revoked = await _etcd.CallAsync(
+            EtcdMethods.LeaseRevoke,
+            new LeaseRevokeRequest { Id = lease }
+        );
 
         Assert.Equal(20_000, read.Responses![1].ResponseRange!.Kvs!.Count);
         Assert.Equal((read.Header!.Revision + 1, 0), (revoked.Header!.Revision, (await _etcd.ListAsync("k")).Count));
@@ -70,21 +98,34 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await _etcd.PutAsync("k", "old");
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("k") });
 
-        await TxnAsync(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = new byte[1], RangeEnd = new byte[1] } }, Put("k"));
+        await TxnAsync(
+            new RequestOp
+            {
+                RequestDeleteRange = new DeleteRangeRequest { Key = new byte[1], RangeEnd = new byte[1] },
+            },
+            Put("k")
+        );
 
-        Assert.Equal([(EventType.Delete, 3L, 0L), (EventType.Put, 3L, 1L)],
-            (await watch.NextAsync()).Events!.Select(change => (change.Type, change.Kv!.ModRevision, change.Kv.Version)));
+        Assert.Equal(
+            [(EventType.Delete, 3L, 0L), (EventType.Put, 3L, 1L)],
+            (await watch.NextAsync()).Events!.Select(change => (change.Type, change.Kv!.ModRevision, change.Kv.Version))
+        );
     }
 
     // Clients refuse a message above 4 MiB by default.
     [Fact]
     public async Task Watch_LongHistory_ComesInMessagesOfAThousandRevisions()
     {
-        await Parallel.ForAsync(0, 2500, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (_, _) => await _etcd.PutAsync("k", new string('v', 2000)));
+        await Parallel.ForAsync(0, 2500, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (_, _) =>
+            await _etcd.PutAsync("k", new string('v', 2000))
+        );
 
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 1 });
 
-        Assert.Equal([1000, 1000, 500], await watch.ResponseStream.ReadAllAsync().Take(3).Select(message => message.Events!.Count).ToListAsync());
+        Assert.Equal(
+            [1000, 1000, 500],
+            await watch.ResponseStream.ReadAllAsync().Take(3).Select(message => message.Events!.Count).ToListAsync()
+        );
     }
 
     // jetcd opens a stream for each watch.
@@ -95,28 +136,41 @@ public sealed class EtcdCornerTests : IAsyncLifetime
 
         await _etcd.PutAsync("k", "v");
 
-        Assert.All(await Task.WhenAll(watches.Select(EtcdStreams.NextAsync)), message => Assert.Single(message.Events!));
+        Assert.All(await Task.WhenAll(watches.Select(EtcdStreams.NextAsync)), message =>
+            Assert.Single(message.Events!)
+        );
     }
 
     [Fact]
     public async Task Compact_AtZeroAndThenUnderAWatch_WorksOnceAndCancelsTwice()
     {
         await _etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest());
-        Assert.Equal(StatusCode.OutOfRange, (await _etcd.RefusalAsync(EtcdMethods.Compact, new CompactionRequest())).Code);
+        Assert.Equal(
+            StatusCode.OutOfRange,
+            (await _etcd.RefusalAsync(EtcdMethods.Compact, new CompactionRequest())).Code
+        );
         await _etcd.PutAsync("k", "1");
         await _etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = await _etcd.PutAsync("k", "2") });
 
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 2 });
-        Assert.Equal((true, 3), (await watch.NextAsync() is var compacted && compacted.Canceled, compacted.CompactRevision));
+        Assert.Equal(
+            (true, 3),
+            (await watch.NextAsync() is var compacted && compacted.Canceled, compacted.CompactRevision)
+        );
         await watch.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest() });
 
-        Assert.Equal((true, 0), (await watch.NextAsync() is var canceled && canceled.Canceled, canceled.CompactRevision));
+        Assert.Equal(
+            (true, 0),
+            (await watch.NextAsync() is var canceled && canceled.Canceled, canceled.CompactRevision)
+        );
     }
 
     [Fact]
     public async Task Alarm_OfTheTypeNone_ChangesNothing()
     {
-        Assert.Null((await _etcd.CallAsync(EtcdMethods.Alarm, new AlarmRequest { Action = AlarmAction.Activate })).Alarms);
+        Assert.Null(
+            (await _etcd.CallAsync(EtcdMethods.Alarm, new AlarmRequest { Action = AlarmAction.Activate })).Alarms
+        );
 
         Assert.Equal(2, await _etcd.PutAsync("k", "v"));
     }
@@ -134,14 +188,20 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         Assert.InRange(status.DbSize, 1, status.DbSizeQuota);
         Assert.Equal(revision, (await _etcd.CallAsync(EtcdMethods.HashKv, new HashKvRequest())).HashRevision);
         Assert.Equal("3.6.0", (await _etcd.ReadAllAsync(EtcdMethods.Snapshot, new EmptyRequest()))[^1].Version);
-        Assert.Equal(StatusCode.InvalidArgument, (await _etcd.RefusalAsync(EtcdMethods.Downgrade, new DowngradeRequest { Version = "3.4" })).Code);
+        Assert.Equal(
+            StatusCode.InvalidArgument,
+            (await _etcd.RefusalAsync(EtcdMethods.Downgrade, new DowngradeRequest { Version = "3.4" })).Code
+        );
     }
 
     [Fact]
     public async Task Users_AnyNameAndAnyPassword_AreAdded()
     {
         string bcrypt = Convert.ToBase64String(Bytes(BCrypt.Net.BCrypt.HashPassword("hashed", workFactor: 4)).Span);
-        await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "a@b.example", HashedPassword = bcrypt });
+        await _etcd.CallAsync(
+            EtcdMethods.UserAdd,
+            new AuthNameRequest { Name = "a@b.example", HashedPassword = bcrypt }
+        );
         await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "system:node:a", Password = "plain" });
         await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "empty" });
         await EnableAuthAsync(_etcd);
@@ -150,7 +210,10 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await Concurrently.RunAsync(30, _ => LogInAsync(_etcd, "system:node:a", "plain"));
 
         // The difference: etcd lets anybody in as this user.
-        Assert.Equal(StatusCode.InvalidArgument, (await _etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "empty" })).Code);
+        Assert.Equal(
+            StatusCode.InvalidArgument,
+            (await _etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "empty" })).Code
+        );
     }
 
     // jetcd logs in again when it reads this reason.
@@ -165,8 +228,10 @@ public sealed class EtcdCornerTests : IAsyncLifetime
             await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             await stream.CreateAsync(new WatchCreateRequest { Key = Bytes("k") });
             WatchResponse refused = await stream.NextAsync();
-            Assert.Equal((true, true, -1, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"),
-                (refused.Created, refused.Canceled, refused.WatchId, refused.CancelReason));
+            Assert.Equal(
+                (true, true, -1, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"),
+                (refused.Created, refused.Canceled, refused.WatchId, refused.CancelReason)
+            );
         }
     }
 
@@ -176,12 +241,20 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await _etcd.PutAsync("k", "v", await _etcd.GrantAsync(600));
         await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "ada", Password = "hers" });
         await EnableAuthAsync(_etcd);
-        using StringContent watches = new(string.Concat(Enumerable.Repeat("""{"create_request":{"key":"aw=="}}""", 1000)));
+        using StringContent watches = new(
+            string.Concat(Enumerable.Repeat("""{"create_request":{"key":"aw=="}}""", 1000))
+        );
 
         Metadata ada = await LogInAsync(_etcd, "ada", "hers");
 
-        Assert.Equal(StatusCode.PermissionDenied, (await _etcd.RefusalAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), ada)).Code);
-        Assert.Contains("too large", await (await _server.Client.PostAsync("/v3/watch", watches)).Content.ReadAsStringAsync());
+        Assert.Equal(
+            StatusCode.PermissionDenied,
+            (await _etcd.RefusalAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), ada)).Code
+        );
+        Assert.Contains(
+            "too large",
+            await (await _server.Client.PostAsync("/v3/watch", watches)).Content.ReadAsStringAsync()
+        );
     }
 
     [Fact]
@@ -194,33 +267,52 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         Metadata used = await LogInAsync(etcd, "root", "secret");
         long lease = (await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 6 }, used)).Id;
 
-        await Eventually.HoldsAsync(
-            "6 s have passed", async () => (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = lease }, used)).Ttl == -1);
+        await Eventually.HoldsAsync("6 s have passed", async () =>
+            (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = lease }, used)).Ttl
+            == -1
+        );
 
-        Assert.Equal(StatusCode.Unauthenticated, (await etcd.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") }, unused)).Code);
+        Assert.Equal(
+            StatusCode.Unauthenticated,
+            (await etcd.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") }, unused)).Code
+        );
     }
 
     [Fact]
-    public void Token_UsedOnlyOnAStream_OutlivesItsTimeToLive() => SimulatedCluster.Run(nodes: 1, flags => flags with { LoginMs = 4_000 }, async cluster =>
-    {
-        GrpcCaller etcd = cluster.Grpc();
-        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
-        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
-        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
-        AuthenticateResponse login = await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "secret" });
-        GrpcCaller streaming = cluster.Grpc(token: login.Token);
-        LeaseKeepAliveRequest renewal = new() { Id = 1 };
-        using var renewals = streaming.Open(EtcdMethods.LeaseKeepAlive, renewal);
+    public void Token_UsedOnlyOnAStream_OutlivesItsTimeToLive() =>
+        SimulatedCluster.Run(
+            nodes: 1,
+            flags => flags with { LoginMs = 4_000 },
+            async cluster =>
+            {
+                GrpcCaller etcd = cluster.Grpc();
+                await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+                await etcd.CallAsync(
+                    EtcdMethods.UserGrantRole,
+                    new UserGrantRoleRequest { User = "root", Role = "root" }
+                );
+                await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+                AuthenticateResponse login = await etcd.CallAsync(
+                    EtcdMethods.Authenticate,
+                    new AuthenticateRequest { Name = "root", Password = "secret" }
+                );
+                GrpcCaller streaming = cluster.Grpc(token: login.Token);
+                LeaseKeepAliveRequest renewal = new() { Id = 1 };
+                using var renewals = streaming.Open(EtcdMethods.LeaseKeepAlive, renewal);
 
-        for (int tenths = 0; tenths < 80; tenths++)
-        {
-            Assert.NotNull(await renewals.ReadAsync());
-            await cluster.DelayAsync(TimeSpan.FromMilliseconds(100));
-            renewals.Write(renewal);
-        }
+                for (int tenths = 0; tenths < 80; tenths++)
+                {
+                    Assert.NotNull(await renewals.ReadAsync());
+                    await cluster.DelayAsync(TimeSpan.FromMilliseconds(100));
+                    renewals.Write(renewal);
+                }
 
-        Assert.Equal(0, (await streaming.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") })).Count);
-    });
+                Assert.Equal(
+                    0,
+                    (await streaming.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") })).Count
+                );
+            }
+        );
 
     [Fact]
     public async Task Authorization_MeantForAProxy_IsIgnored()
@@ -235,7 +327,16 @@ public sealed class EtcdCornerTests : IAsyncLifetime
 
         Assert.Equal(400, await PostAsync("/v3/kv/range", Range));
         Assert.Equal(200, await PostAsync("/v3/kv/range", Range, ("Grpc-Metadata-Token", root[0].Value)));
-        Assert.Equal(0, (await _etcd.CallAsync(EtcdMethods.Range, new() { Key = Bytes("k") }, [.. root, new("authorization", "Bearer proxy")])).Count);
+        Assert.Equal(
+            0,
+            (
+                await _etcd.CallAsync(
+                    EtcdMethods.Range,
+                    new() { Key = Bytes("k") },
+                    [.. root, new("authorization", "Bearer proxy")]
+                )
+            ).Count
+        );
     }
 
     [Theory]
@@ -249,7 +350,9 @@ public sealed class EtcdCornerTests : IAsyncLifetime
 
         Assert.Equal(status, await PostAsync("/v3/lock/lock", Lock, ("Grpc-Timeout", timeout)));
 
-        await Eventually.HoldsAsync("the waiter has left the queue", async () => (await _etcd.ListAsync("k/")).Count == 1);
+        await Eventually.HoldsAsync("the waiter has left the queue", async () =>
+            (await _etcd.ListAsync("k/")).Count == 1
+        );
     }
 
     // A difference: in etcd, such a comparison holds.
@@ -259,7 +362,11 @@ public sealed class EtcdCornerTests : IAsyncLifetime
     public async Task Compare_WithAnUndefinedEnum_IsRefused(string field) =>
         Assert.Equal(400, await PostAsync("/v3/kv/txn", $$"""{"compare":[{"key":"aw==","{{field}}":9}]}"""));
 
-    private static RequestOp Put(string key, long lease = 0) => new() { RequestPut = new PutRequest { Key = Bytes(key), Lease = lease } };
+    private static RequestOp Put(string key, long lease = 0) =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = Bytes(key), Lease = lease },
+        };
 
     private static async Task EnableAuthAsync(EtcdCaller etcd)
     {
@@ -268,8 +375,18 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
     }
 
-    private static async Task<Metadata> LogInAsync(EtcdCaller etcd, string name, string password)
-        => [new("token", (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = name, Password = password })).Token!)];
+    private static async Task<Metadata> LogInAsync(EtcdCaller etcd, string name, string password) =>
+        [
+            new(
+                "token",
+                (
+                    await etcd.CallAsync(
+                        EtcdMethods.Authenticate,
+                        new AuthenticateRequest { Name = name, Password = password }
+                    )
+                ).Token!
+            ),
+        ];
 
     private async Task<int> PostAsync(string path, string body, params (string Name, string Value)[] headers)
     {
@@ -279,7 +396,8 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         return (int)response.StatusCode;
     }
 
-    private Task<TxnResponse> TxnAsync(params RequestOp[] operations) => _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. operations] });
+    private Task<TxnResponse> TxnAsync(params RequestOp[] operations) =>
+        _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. operations] });
 
     private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> WatchAsync(WatchCreateRequest create)
     {

@@ -20,7 +20,14 @@ public sealed class EtcdMaintenanceTests
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
         long revision = await etcd.PutAsync("k", new string('v', 600_000));
-        await using FileStream file = new(Path.GetTempFileName(), FileMode.Open, FileAccess.Write, FileShare.Read, bufferSize: 0, FileOptions.DeleteOnClose);
+        await using FileStream file = new(
+            Path.GetTempFileName(),
+            FileMode.Open,
+            FileAccess.Write,
+            FileShare.Read,
+            bufferSize: 0,
+            FileOptions.DeleteOnClose
+        );
 
         using var call = await AskForSnapshotAsync(etcd);
         await foreach (SnapshotResponse response in call.ResponseStream.ReadAllAsync())
@@ -30,7 +37,12 @@ public sealed class EtcdMaintenanceTests
 
         Assert.Equal(32, file.Length % 512);
         Assert.InRange(file.Length, 600_000, 650_000);
-        Assert.Equal(revision, EtcdSnapshot.Read(new PosixFileSystem(), file.Name, checksOnly: true, skipsHash: false).Origin!.Facts.Revision);
+        Assert.Equal(
+            revision,
+            EtcdSnapshot
+                .Read(new PosixFileSystem(), file.Name, checksOnly: true, skipsHash: false)
+                .Origin!.Facts.Revision
+        );
     }
 
     [Fact]
@@ -48,7 +60,9 @@ public sealed class EtcdMaintenanceTests
             Assert.Equal(HttpStatusCode.ServiceUnavailable, (await server.Client.GetAsync("/v1/snapshot")).StatusCode);
         }
 
-        await Eventually.HoldsAsync("a place is free", async () => (await server.Client.GetAsync("/v1/snapshot")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("a place is free", async () =>
+            (await server.Client.GetAsync("/v1/snapshot")).IsSuccessStatusCode
+        );
     }
 
     [Fact]
@@ -60,7 +74,9 @@ public sealed class EtcdMaintenanceTests
         Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
 
         long revision = await etcd.PutAsync("k", new string('v', 95_000));
-        Assert.True(await server.HasMetricAsync("raftstore_health_check_failing{check=\"quota\",impact=\"degraded\"} 1"));
+        Assert.True(
+            await server.HasMetricAsync("raftstore_health_check_failing{check=\"quota\",impact=\"degraded\"} 1")
+        );
         Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync("/health")).StatusCode);
 
         // etcdctl 3.5 calls a member with any alarm unhealthy.
@@ -71,7 +87,10 @@ public sealed class EtcdMaintenanceTests
 
         await AssertNoSpaceAsync(etcd, 1);
         using HttpResponseMessage health = await server.Client.GetAsync("/health");
-        Assert.Equal((HttpStatusCode.ServiceUnavailable, """{"health":"false"}"""), (health.StatusCode, await health.Content.ReadAsStringAsync()));
+        Assert.Equal(
+            (HttpStatusCode.ServiceUnavailable, """{"health":"false"}"""),
+            (health.StatusCode, await health.Content.ReadAsStringAsync())
+        );
         Assert.True(await HasAlarmAsync(etcd, AlarmAction.Deactivate));
         Assert.Equal(revision + 2, await etcd.PutAsync("k", "1"));
         Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
@@ -82,19 +101,27 @@ public sealed class EtcdMaintenanceTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
         using EtcdCaller etcd = new(server.BaseAddress);
-        using HttpRequestMessage put = new(HttpMethod.Put, "/v1/kv/k") { Content = new ByteArrayContent(new byte[200_000]) };
+        using HttpRequestMessage put = new(HttpMethod.Put, "/v1/kv/k")
+        {
+            Content = new ByteArrayContent(new byte[200_000]),
+        };
         put.Headers.Add("Idempotency-Key", "once");
 
         // This node refuses it, and cannot know whether another one has accepted an earlier try.
         using HttpResponseMessage refused = await server.Client.SendAsync(put);
-        Assert.Equal((507, "unknown"), ((int)refused.StatusCode, (string?)JsonNode.Parse(await refused.Content.ReadAsStringAsync())!["outcome"]));
+        Assert.Equal(
+            (507, "unknown"),
+            ((int)refused.StatusCode, (string?)JsonNode.Parse(await refused.Content.ReadAsStringAsync())!["outcome"])
+        );
         NodeHost host = server.Service<NodeHost>();
         await host.Replica!.WriteAsync(new PutCommand("k"u8, new byte[200_000]).Encode(), host.Clock.NowMs + 60_000);
 
         await Eventually.HoldsAsync("the alarm is raised", () => HasAlarmAsync(etcd, AlarmAction.Get));
     }
 
-    private static async Task<AsyncDuplexStreamingCall<EmptyRequest, SnapshotResponse>> AskForSnapshotAsync(EtcdCaller etcd)
+    private static async Task<AsyncDuplexStreamingCall<EmptyRequest, SnapshotResponse>> AskForSnapshotAsync(
+        EtcdCaller etcd
+    )
     {
         var call = etcd.Open(EtcdMethods.Snapshot);
         await call.RequestStream.WriteAsync(new EmptyRequest());
@@ -102,10 +129,18 @@ public sealed class EtcdMaintenanceTests
         return call;
     }
 
-    private static async Task AssertNoSpaceAsync(EtcdCaller etcd, int valueBytes) => Assert.Equal(
-        (StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"),
-        await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("more"), Value = new byte[valueBytes] }));
+    private static async Task AssertNoSpaceAsync(EtcdCaller etcd, int valueBytes) =>
+        Assert.Equal(
+            (StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"),
+            await etcd.RefusalAsync(
+                EtcdMethods.Put,
+                new PutRequest { Key = Bytes("more"), Value = new byte[valueBytes] }
+            )
+        );
 
     private static async Task<bool> HasAlarmAsync(EtcdCaller etcd, AlarmAction action) =>
-        (await etcd.CallAsync(EtcdMethods.Alarm, new AlarmRequest { Action = action, Alarm = AlarmType.Nospace })).Alarms is [_];
+        (
+            await etcd.CallAsync(EtcdMethods.Alarm, new AlarmRequest { Action = action, Alarm = AlarmType.Nospace })
+        ).Alarms
+            is [_];
 }

@@ -4,8 +4,10 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Server.Tests.Etcd;
 
-/// <summary>If a field occurs twice, the last value counts (protobuf's encoding guide, and etcd 3.5.30). By default, protobuf-net 3.4.40 joins the values of a
-/// bytes field instead.</summary>
+/// <summary>
+/// If a field occurs twice, the last value counts (protobuf's encoding guide, and etcd 3.5.30). By default,
+/// protobuf-net 3.4.40 joins the values of a bytes field instead.
+/// </summary>
 public sealed class EtcdModelTests
 {
     [Fact]
@@ -22,10 +24,23 @@ public sealed class EtcdModelTests
     [Fact]
     public void BytesFields_OfEveryMessage_AreOverwritten()
     {
-        PropertyInfo[] fields = [.. typeof(PutRequest).Assembly.GetTypes().SelectMany(type => type.GetProperties())
-            .Where(property => property.PropertyType == typeof(ReadOnlyMemory<byte>) && property.IsDefined(typeof(ProtoMemberAttribute)))];
+        PropertyInfo[] fields =
+        [
+            .. typeof(PutRequest)
+                .Assembly.GetTypes()
+                .SelectMany(type => type.GetProperties())
+                .Where(property =>
+                    property.PropertyType == typeof(ReadOnlyMemory<byte>)
+                    && property.IsDefined(typeof(ProtoMemberAttribute))
+                ),
+        ];
 
         Assert.NotEmpty(fields);
-        Assert.All(fields, field => Assert.True(field.GetCustomAttribute<ProtoMemberAttribute>()!.OverwriteList, $"{field.DeclaringType}.{field.Name}"));
+        Assert.All(fields, field =>
+            Assert.True(
+                field.GetCustomAttribute<ProtoMemberAttribute>()!.OverwriteList,
+                $"{field.DeclaringType}.{field.Name}"
+            )
+        );
     }
 }

@@ -33,22 +33,36 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
 
         Assert.StartsWith(OneNode.Key() + "/", Text((await last).Key));
 
-        Task WaitingAsync(int keys) => Eventually.HoldsAsync(
-            $"{keys} keys are in the queue", async () => (await _etcd.ListAsync(nameof(Lock_WaitingClientLeaves_TheNextGetsIt) + "/")).Count == keys);
+        Task WaitingAsync(int keys) =>
+            Eventually.HoldsAsync($"{keys} keys are in the queue", async () =>
+                (await _etcd.ListAsync(nameof(Lock_WaitingClientLeaves_TheNextGetsIt) + "/")).Count == keys
+            );
     }
 
     [Fact]
     public async Task Campaign_LeaderResigns_TheNextLeads()
     {
         ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
-        CampaignResponse first = await _etcd.CallAsync(EtcdMethods.Campaign, new CampaignRequest { Name = name, Value = Bytes("one") });
-        Task<CampaignResponse> second = _etcd.CallAsync(EtcdMethods.Campaign, new CampaignRequest { Name = name, Value = Bytes("two") });
+        CampaignResponse first = await _etcd.CallAsync(
+            EtcdMethods.Campaign,
+            new CampaignRequest { Name = name, Value = Bytes("one") }
+        );
+        Task<CampaignResponse> second = _etcd.CallAsync(
+            EtcdMethods.Campaign,
+            new CampaignRequest { Name = name, Value = Bytes("two") }
+        );
 
-        Assert.Equal("one", Text((await _etcd.CallAsync(EtcdMethods.Leader, new LeaderRequest { Name = name })).Kv!.Value));
+        Assert.Equal(
+            "one",
+            Text((await _etcd.CallAsync(EtcdMethods.Leader, new LeaderRequest { Name = name })).Kv!.Value)
+        );
         await _etcd.CallAsync(EtcdMethods.Resign, new ResignRequest { Leader = first.Leader });
 
         Assert.True((await second).Leader!.Rev > first.Leader!.Rev);
-        Assert.Equal("two", Text((await _etcd.CallAsync(EtcdMethods.Leader, new LeaderRequest { Name = name })).Kv!.Value));
+        Assert.Equal(
+            "two",
+            Text((await _etcd.CallAsync(EtcdMethods.Leader, new LeaderRequest { Name = name })).Kv!.Value)
+        );
     }
 
     // Defect: 256 waiting calls filled the connection, and no Unlock got in.
@@ -65,7 +79,10 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
         ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
         await _etcd.CallAsync(EtcdMethods.Lock, new LockRequest { Name = name });
         long lease = await _etcd.GrantAsync(600);
-        Task<(StatusCode, string Message)> waiting = _etcd.RefusalAsync(EtcdMethods.Lock, new LockRequest { Name = name, Lease = lease });
+        Task<(StatusCode, string Message)> waiting = _etcd.RefusalAsync(
+            EtcdMethods.Lock,
+            new LockRequest { Name = name, Lease = lease }
+        );
         await Eventually.HoldsAsync("it waits", async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 2);
 
         await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
@@ -90,16 +107,22 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
     public async Task Observe_ManyValuesAtOnce_SendsEach()
     {
         ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
-        LeaderKey leader = (await _etcd.CallAsync(EtcdMethods.Campaign, new CampaignRequest { Name = name, Value = Bytes("first") })).Leader!;
+        LeaderKey leader = (
+            await _etcd.CallAsync(EtcdMethods.Campaign, new CampaignRequest { Name = name, Value = Bytes("first") })
+        ).Leader!;
         using var observer = _etcd.Open(EtcdMethods.Observe);
         await observer.RequestStream.WriteAsync(new LeaderRequest { Name = name });
         await observer.RequestStream.CompleteAsync();
         Assert.Equal("first", Text((await observer.NextAsync()).Kv!.Value));
 
-        await Concurrently.RunAsync(20,
-            i => _etcd.CallAsync(EtcdMethods.Proclaim, new ProclaimRequest { Leader = leader, Value = Bytes($"{i}") }));
+        await Concurrently.RunAsync(20, i =>
+            _etcd.CallAsync(EtcdMethods.Proclaim, new ProclaimRequest { Leader = leader, Value = Bytes($"{i}") })
+        );
 
-        Assert.Equal(Enumerable.Range(2, 20), await observer.ResponseStream.ReadAllAsync().Take(20).Select(seen => (int)seen.Kv!.Version).ToListAsync());
+        Assert.Equal(
+            Enumerable.Range(2, 20),
+            await observer.ResponseStream.ReadAllAsync().Take(20).Select(seen => (int)seen.Kv!.Version).ToListAsync()
+        );
     }
 
     private async Task TakeTurnsAsync(int callers)
@@ -116,14 +139,19 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
             Interlocked.Decrement(ref holders);
             await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
         });
-        await Eventually.HoldsAsync("all wait", async () => (await _etcd.ListAsync(Text(name) + "/")).Count == callers + 1);
+        await Eventually.HoldsAsync("all wait", async () =>
+            (await _etcd.ListAsync(Text(name) + "/")).Count == callers + 1
+        );
 
         await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
 
         await all;
 
         // The lease that the server would grant lasts a minute, and on a busy machine the last caller waits longer.
-        async Task<LockResponse> LockAsync() => await shared.CallAsync(EtcdMethods.Lock,
-            new LockRequest { Name = name, Lease = await shared.GrantAsync(3600) });
+        async Task<LockResponse> LockAsync() =>
+            await shared.CallAsync(
+                EtcdMethods.Lock,
+                new LockRequest { Name = name, Lease = await shared.GrantAsync(3600) }
+            );
     }
 }

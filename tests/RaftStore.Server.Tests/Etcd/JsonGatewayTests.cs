@@ -17,12 +17,18 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = OneNode.Key();
         JsonObject put = await CallAsync("/v3/kv/put", $$"""{"key":"{{Base64(key)}}","value":"{{Base64("v")}}"}""");
-        Assert.Equal(["cluster_id", "member_id", "raft_term", "revision"], put["header"]!.AsObject().Select(field => field.Key).Order());
+        Assert.Equal(
+            ["cluster_id", "member_id", "raft_term", "revision"],
+            put["header"]!.AsObject().Select(field => field.Key).Order()
+        );
         Assert.All(put["header"]!.AsObject(), field => Assert.Equal(JsonValueKind.String, field.Value!.GetValueKind()));
 
         foreach (string end in new[] { "range_end", "rangeEnd" })
         {
-            JsonObject range = await CallAsync("/v3/kv/range", $$"""{"key":"{{Base64(key)}}","{{end}}":"{{Base64(key + "~")}}"}""");
+            JsonObject range = await CallAsync(
+                "/v3/kv/range",
+                $$"""{"key":"{{Base64(key)}}","{{end}}":"{{Base64(key + "~")}}"}"""
+            );
             Assert.Equal(("1", Base64("v")), ((string?)range["count"], (string?)range["kvs"]![0]!["value"]));
             Assert.False(range.ContainsKey("more"));
         }
@@ -31,7 +37,10 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
             {"compare":[{"key":"{{{Base64(key)}}}","target":"CREATE","createRevision":"0"}],
              "failure":[{"requestDeleteRange":{"key":"{{{Base64(key)}}}"}}]}
             """;
-        Assert.Equal("1", (string?)(await CallAsync("/v3beta/kv/txn", txn))["responses"]![0]!["response_delete_range"]!["deleted"]);
+        Assert.Equal(
+            "1",
+            (string?)(await CallAsync("/v3beta/kv/txn", txn))["responses"]![0]!["response_delete_range"]!["deleted"]
+        );
     }
 
     [Fact]
@@ -40,7 +49,10 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
         using HttpResponseMessage response = await node.Client.PostAsync("/v3/kv/put", "{}");
 
         JsonObject error = await response.JsonAsync();
-        Assert.Equal((HttpStatusCode.BadRequest, "etcdserver: key is not provided", 3), (response.StatusCode, (string?)error["error"], (int)error["code"]!));
+        Assert.Equal(
+            (HttpStatusCode.BadRequest, "etcdserver: key is not provided", 3),
+            (response.StatusCode, (string?)error["error"], (int)error["code"]!)
+        );
         Assert.Equal((string?)error["error"], (string?)error["message"]);
     }
 
@@ -60,7 +72,10 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
         {
             Content = new StringContent($$$"""{"create_request":{"key":"{{{Base64(key)}}}"}}"""),
         };
-        using HttpResponseMessage response = await node.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage response = await node.Client.SendAsync(
+            request,
+            HttpCompletionOption.ResponseHeadersRead
+        );
         using StreamReader lines = new(await response.Content.ReadAsStreamAsync());
         Assert.True((bool)JsonNode.Parse((await lines.ReadLineAsync())!)!["result"]!["created"]!);
 
@@ -73,29 +88,45 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task VersionAndHealth_RespondLikeEtcd()
     {
-        // With RejectOldCluster, the Go client 3.7.1 wants 3.6.0 or later in Status (checkVersion in client/v3/client.go). kubeadm 1.34.3 wants 3.5.24.
+        // With RejectOldCluster, the Go client 3.7.1 wants 3.6.0 or later in Status (checkVersion in
+        // client/v3/client.go). kubeadm 1.34.3 wants 3.5.24.
         JsonNode version = JsonNode.Parse(await node.Client.GetStringAsync("/version"))!;
         Assert.Equal(("3.6.5", "3.6.0"), ((string?)version["etcdserver"], (string?)version["etcdcluster"]));
-        Assert.Equal("3.6.5", (string?)(await node.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]);
+        Assert.Equal(
+            "3.6.5",
+            (string?)(await node.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]
+        );
         Assert.Equal("""{"health":"true","reason":""}""", await node.Client.GetStringAsync("/health"));
 
         await using TestServer later = await TestServer.StartReadyAsync(("etcd-version", "3.7.1"));
-        Assert.Equal("""{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}""", await later.Client.GetStringAsync("/version"));
-        Assert.Equal("3.7.1", (string?)(await later.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]);
+        Assert.Equal(
+            """{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}""",
+            await later.Client.GetStringAsync("/version")
+        );
+        Assert.Equal(
+            "3.7.1",
+            (string?)(await later.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]
+        );
     }
 
     // All of this is valid by protobuf's JSON mapping, and etcd 3.5.30 takes it.
     [Theory]
     [InlineData("""{"key":"bWFwcGluZw==","rangeEnd":"bWFwcGluaA==","keys_only":true}""")]
     [InlineData("""{"key":"bWFwcGluZw==","other":{"a":[1]},"keysOnly":true}""")]
-    [InlineData("""{"key":"bWFwcGluZw==","limit":null,"sort_order":null,"count_only":null,"range_end":null,"keys_only":true}""")]
-    [InlineData("""{"key":"bWFwcGluZw==","limit":"5","revision":0,"sort_order":1,"sortTarget":"KEY","keys_only":true}""")]
+    [InlineData(
+        """{"key":"bWFwcGluZw==","limit":null,"sort_order":null,"count_only":null,"range_end":null,"keys_only":true}"""
+    )]
+    [InlineData(
+        """{"key":"bWFwcGluZw==","limit":"5","revision":0,"sort_order":1,"sortTarget":"KEY","keys_only":true}"""
+    )]
     [InlineData("""{"key":"bWFwcGluZw==","keys_only":true} and more""")]
     public async Task Request_AnyFormOfTheMapping_IsRead(string body)
     {
         await node.Client.PutAsync("/v1/kv/mapping", "v");
 
-        JsonNode key = Assert.Single((await node.Client.PostAsync("/v3/kv/range", body).JsonAsync())["kvs"]!.AsArray())!;
+        JsonNode key = Assert.Single(
+            (await node.Client.PostAsync("/v3/kv/range", body).JsonAsync())["kvs"]!.AsArray()
+        )!;
 
         Assert.Equal(("bWFwcGluZw==", null), ((string?)key["key"], key["value"]));
     }
@@ -107,8 +138,8 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("maintenance/hash", "hash")]
     [InlineData("cluster/member/list", "members")]
     [InlineData("lease/leases", "header")]
-    public async Task Request_NoBody_IsOneWithoutFields(string path, string field)
-        => Assert.NotNull((await node.Client.PostAsync("/v3/" + path, content: null).JsonAsync())[field]);
+    public async Task Request_NoBody_IsOneWithoutFields(string path, string field) =>
+        Assert.NotNull((await node.Client.PostAsync("/v3/" + path, content: null).JsonAsync())[field]);
 
     // etcd3gw 2.4.2 parses each HTTP chunk as one document. APISIX's client compares error.http_code with a number.
     [Fact]
@@ -117,16 +148,27 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
         TestServer server = await TestServer.StartReadyAsync();
         const string Body = """{"create_request":{"key":"aw=="}}""";
         using TcpClient client = new("127.0.0.1", server.BaseAddress.Port) { ReceiveTimeout = 60_000 };
-        await client.GetStream().WriteAsync(
-            Encoding.ASCII.GetBytes($"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {Body.Length}\r\n\r\n{Body}"));
+        await client
+            .GetStream()
+            .WriteAsync(
+                Encoding.ASCII.GetBytes(
+                    $"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {Body.Length}\r\n\r\n{Body}"
+                )
+            );
         using StreamReader response = new(client.GetStream());
-        Assert.Contains("X-Accel-Buffering: no", Enumerable.InfiniteSequence(0, 1).Select(_ => response.ReadLine()).TakeWhile(line => line != "").ToList());
+        Assert.Contains(
+            "X-Accel-Buffering: no",
+            Enumerable.InfiniteSequence(0, 1).Select(_ => response.ReadLine()).TakeWhile(line => line != "").ToList()
+        );
         Assert.True((bool)NextChunk()["result"]!["created"]!);
 
         foreach (int bytes in new[] { 10, 3500, 1_000_000 })
         {
             await server.Client.PutAsync("/v1/kv/k", new ByteArrayContent(new byte[bytes]));
-            Assert.Equal(bytes, Convert.FromBase64String((string)NextChunk()["result"]!["events"]![0]!["kv"]!["value"]!).Length);
+            Assert.Equal(
+                bytes,
+                Convert.FromBase64String((string)NextChunk()["result"]!["events"]![0]!["kv"]!["value"]!).Length
+            );
         }
 
         await server.DisposeAsync();
@@ -145,7 +187,9 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task EveryMethod_EmptyRequest_IsUnderstood()
     {
-        IEnumerable<string> paths = MappedRoute.Of(node.Server).Where(route => route.Path.StartsWith("/v3/"))
+        IEnumerable<string> paths = MappedRoute
+            .Of(node.Server)
+            .Where(route => route.Path.StartsWith("/v3/"))
             .Select(route => route.Path);
         Assert.NotEmpty(paths);
 
@@ -158,7 +202,10 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
             }
 
             using HttpRequestMessage request = new(HttpMethod.Post, path) { Content = new StringContent("{}") };
-            using HttpResponseMessage response = await node.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+            using HttpResponseMessage response = await node.Client.SendAsync(
+                request,
+                HttpCompletionOption.ResponseHeadersRead
+            );
             Assert.Equal((path, "application/json"), (path, response.Content.Headers.ContentType?.MediaType));
         }
     }
@@ -170,7 +217,10 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
         using EtcdCaller etcd = new(server.BaseAddress);
 
         Assert.Equal(HttpStatusCode.NotFound, (await server.Client.GetAsync("/version")).StatusCode);
-        Assert.Equal(StatusCode.Unimplemented, (await etcd.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = EtcdCaller.Bytes("a") })).Code);
+        Assert.Equal(
+            StatusCode.Unimplemented,
+            (await etcd.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = EtcdCaller.Bytes("a") })).Code
+        );
     }
 
     private static string Base64(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));

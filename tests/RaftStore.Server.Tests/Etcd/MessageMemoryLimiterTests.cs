@@ -22,7 +22,8 @@ public sealed class MessageMemoryLimiterTests
     private readonly MemoryBudget _budget;
     private readonly MessageMemoryLimiter _memory;
 
-    public MessageMemoryLimiterTests() => _memory = new(_budget = new MemoryBudget(256 << 20, Supervisors.Strict(_time)), _time);
+    public MessageMemoryLimiterTests() =>
+        _memory = new(_budget = new MemoryBudget(256 << 20, Supervisors.Strict(_time)), _time);
 
     // Defect: these were not counted, and 120 requests for a lease's keys ran a node out of memory.
     [Fact]
@@ -31,12 +32,19 @@ public sealed class MessageMemoryLimiterTests
         _budget.Responses.Resize(3 * Limit);
         PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[70_000] } };
         object[] responses =
-            [Response(70_000), put, new LeaseTimeToLiveResponse { Keys = [new byte[70_000]] }, new TxnResponse { Responses = [new() { ResponsePut = put }] }];
+        [
+            Response(70_000),
+            put,
+            new LeaseTimeToLiveResponse { Keys = [new byte[70_000]] },
+            new TxnResponse { Responses = [new() { ResponsePut = put }] },
+        ];
         foreach (object response in responses)
         {
             ManualRequest first = new();
             Assert.True(await _memory.HoldAsync(first.Context, response, isJson: false));
-            await Assert.ThrowsAsync<RpcException>(async () => await _memory.HoldAsync(new ManualRequest().Context, response, isJson: false));
+            await Assert.ThrowsAsync<RpcException>(async () =>
+                await _memory.HoldAsync(new ManualRequest().Context, response, isJson: false)
+            );
             Assert.False(await _memory.HoldAsync(new ManualRequest().Context, Response(1000), isJson: false));
             first.End();
         }
@@ -49,7 +57,9 @@ public sealed class MessageMemoryLimiterTests
         ManualRequest request = new();
         for (int i = 0; i < 100; i++)
         {
-            Assert.Null(await _budget.Responses.HoldAsync(request.Context, Limit / 10).AsTask().WaitAsync(Eventually.Deadline));
+            Assert.Null(
+                await _budget.Responses.HoldAsync(request.Context, Limit / 10).AsTask().WaitAsync(Eventually.Deadline)
+            );
         }
 
         Assert.Equal(ProblemType.RangeTooLarge, (await _budget.Responses.HoldAsync(request.Context, 1))?.Type);
@@ -99,7 +109,9 @@ public sealed class MessageMemoryLimiterTests
         await watch.CreateAsync(new WatchCreateRequest { Key = new byte[50_000] });
 
         Assert.True((await watch.NextAsync()).Created);
-        await Eventually.HoldsAsync("the memory is released", () => server.Service<MemoryBudget>().Requests.UsedBytes == 0);
+        await Eventually.HoldsAsync("the memory is released", () =>
+            server.Service<MemoryBudget>().Requests.UsedBytes == 0
+        );
     }
 
     [Fact]
@@ -107,17 +119,27 @@ public sealed class MessageMemoryLimiterTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         using HttpResponseMessage raised = await server.Client.PatchAsync(
-            "/v1/cluster/settings", new StringContent("{\"valueBytesMax\":16777216}", Encoding.UTF8, "application/json"));
+            "/v1/cluster/settings",
+            new StringContent("{\"valueBytesMax\":16777216}", Encoding.UTF8, "application/json")
+        );
         Assert.True(raised.IsSuccessStatusCode);
         using EtcdCaller etcd = new(server.BaseAddress);
 
-        await etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = EtcdCaller.Bytes("long"), Value = new byte[16 << 20] });
+        await etcd.CallAsync(
+            EtcdMethods.Put,
+            new PutRequest { Key = EtcdCaller.Bytes("long"), Value = new byte[16 << 20] }
+        );
 
         Assert.Equal(16 << 20, (await etcd.ListAsync("long")).Kvs![0].Value.Length);
 
         // Defect: the longest key with the longest value was an internal error.
-        Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"),
-            await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = new byte[64 << 10], Value = new byte[16 << 20] }));
+        Assert.Equal(
+            (StatusCode.InvalidArgument, "etcdserver: request is too large"),
+            await etcd.RefusalAsync(
+                EtcdMethods.Put,
+                new PutRequest { Key = new byte[64 << 10], Value = new byte[16 << 20] }
+            )
+        );
     }
 
     [Fact]
@@ -132,9 +154,18 @@ public sealed class MessageMemoryLimiterTests
         await etcd.CallAsync(EtcdMethods.Put, put, gzip);
 
         Assert.Equal(100_000, (await etcd.ListAsync("k")).Kvs![0].Value.Length);
-        Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Put, put with { Value = new byte[40 << 20] }, gzip)).Message);
-        Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login, gzip)).Message);
-        Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login)).Message);
+        Assert.Equal(
+            "etcdserver: request is too large",
+            (await etcd.RefusalAsync(EtcdMethods.Put, put with { Value = new byte[40 << 20] }, gzip)).Message
+        );
+        Assert.Equal(
+            "etcdserver: request is too large",
+            (await etcd.RefusalAsync(EtcdMethods.Authenticate, login, gzip)).Message
+        );
+        Assert.Equal(
+            "etcdserver: request is too large",
+            (await etcd.RefusalAsync(EtcdMethods.Authenticate, login)).Message
+        );
     }
 
     [Fact]
@@ -179,13 +210,31 @@ public sealed class MessageMemoryLimiterTests
         const int Keys = 20;
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
-        RequestOp[] puts = [.. Enumerable.Range(10, Keys).Select(i => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k{i}") } })];
-        long revision = (await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] })).Header!.Revision;
+        RequestOp[] puts =
+        [
+            .. Enumerable
+                .Range(10, Keys)
+                .Select(i => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k{i}") } }),
+        ];
+        long revision = (await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] }))
+            .Header!
+            .Revision;
 
         // The store leaves every read of a given revision to the response.
-        RangeRequest read = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l"), Revision = revision };
+        RangeRequest read = new()
+        {
+            Key = EtcdCaller.Bytes("k"),
+            RangeEnd = EtcdCaller.Bytes("l"),
+            Revision = revision,
+        };
         RangeRequest sorted = read with { SortTarget = SortTarget.Mod, SortOrder = SortOrder.Ascend };
-        TxnRequest request = new() { Success = [.. Enumerable.Range(0, 100).Select(i => new RequestOp { RequestRange = i % 2 == 0 ? read : sorted })] };
+        TxnRequest request = new()
+        {
+            Success =
+            [
+                .. Enumerable.Range(0, 100).Select(i => new RequestOp { RequestRange = i % 2 == 0 ? read : sorted }),
+            ],
+        };
         ManualRequest http = new();
         EtcdCall call = new(new ServiceCallContext(default, RequiredPermission.Keys), default) { Http = http.Context };
         TxnResponse held = await server.Service<EtcdTxnService>().TxnAsync(call, request);
@@ -202,9 +251,22 @@ public sealed class MessageMemoryLimiterTests
         const int Keys = 100;
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
-        RequestOp[] puts = [.. Enumerable.Range(100, Keys).Select(i => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k{i}") } })];
-        long revision = (await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] })).Header!.Revision;
-        RangeRequest sorted = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l"), Revision = revision, SortTarget = SortTarget.Mod };
+        RequestOp[] puts =
+        [
+            .. Enumerable
+                .Range(100, Keys)
+                .Select(i => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k{i}") } }),
+        ];
+        long revision = (await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] }))
+            .Header!
+            .Revision;
+        RangeRequest sorted = new()
+        {
+            Key = EtcdCaller.Bytes("k"),
+            RangeEnd = EtcdCaller.Bytes("l"),
+            Revision = revision,
+            SortTarget = SortTarget.Mod,
+        };
         TxnRequest request = new() { Success = [.. Enumerable.Repeat(new RequestOp { RequestRange = sorted }, 50)] };
         ManualRequest http = new();
         EtcdCall call = new(new ServiceCallContext(default, RequiredPermission.Keys), default) { Http = http.Context };

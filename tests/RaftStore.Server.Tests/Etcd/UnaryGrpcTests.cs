@@ -6,7 +6,9 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
 
-/// <summary>The framing of unary calls (ADR 58), as gRPC's documents PROTOCOL-HTTP2, compression and statuscodes give it.</summary>
+/// <summary>
+/// The framing of unary calls (ADR 58), as gRPC's documents PROTOCOL-HTTP2, compression and statuscodes give it.
+/// </summary>
 public sealed class UnaryGrpcTests(OneNode node) : IClassFixture<OneNode>
 {
     /// <summary>A request for the key <c>k</c>.</summary>
@@ -29,7 +31,11 @@ public sealed class UnaryGrpcTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("0100000003" + Message, "snappy", "12")]
     public async Task Call_WithThisBodyAndEncoding_HasThisStatus(string body, string? encoding, string status)
     {
-        using HttpResponseMessage response = await PostAsync(EtcdMethods.Range.FullName, Convert.FromHexString(body), ("grpc-encoding", encoding));
+        using HttpResponseMessage response = await PostAsync(
+            EtcdMethods.Range.FullName,
+            Convert.FromHexString(body),
+            ("grpc-encoding", encoding)
+        );
 
         HttpResponseHeaders fields = status == "0" ? response.TrailingHeaders : response.Headers;
         Assert.Equal([status], fields.GetValues("grpc-status"));
@@ -41,7 +47,11 @@ public sealed class UnaryGrpcTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("text/plain", HttpStatusCode.UnsupportedMediaType)]
     public async Task Call_WithThisContentType_HasThisHttpStatus(string type, HttpStatusCode status)
     {
-        using HttpResponseMessage response = await PostAsync(EtcdMethods.Range.FullName, Convert.FromHexString(Framed), type: type);
+        using HttpResponseMessage response = await PostAsync(
+            EtcdMethods.Range.FullName,
+            Convert.FromHexString(Framed),
+            type: type
+        );
 
         Assert.Equal(status, response.StatusCode);
         Assert.Equal(status == HttpStatusCode.OK, response.TrailingHeaders.Contains("grpc-status"));
@@ -63,13 +73,24 @@ public sealed class UnaryGrpcTests(OneNode node) : IClassFixture<OneNode>
         await etcd.CallAsync(EtcdMethods.Lock, request);
         byte[] second = EtcdMarshaller<LockRequest>.Encode(request with { Lease = await etcd.GrantAsync(3600) }, new());
 
-        using HttpResponseMessage response = await PostAsync(EtcdMethods.Lock.FullName, [0, 0, 0, 0, (byte)second.Length, .. second], ("grpc-timeout", "300m"));
+        using HttpResponseMessage response = await PostAsync(
+            EtcdMethods.Lock.FullName,
+            [0, 0, 0, 0, (byte)second.Length, .. second],
+            ("grpc-timeout", "300m")
+        );
 
         Assert.Equal(["4"], response.Headers.GetValues("grpc-status"));
-        await Eventually.HoldsAsync("only the holder is left", async () => (await etcd.ListAsync("unary-deadline/")).Count == 1);
+        await Eventually.HoldsAsync("only the holder is left", async () =>
+            (await etcd.ListAsync("unary-deadline/")).Count == 1
+        );
     }
 
-    private async Task<HttpResponseMessage> PostAsync(string path, byte[] body, (string Name, string? Value) header = default, string type = "application/grpc")
+    private async Task<HttpResponseMessage> PostAsync(
+        string path,
+        byte[] body,
+        (string Name, string? Value) header = default,
+        string type = "application/grpc"
+    )
     {
         using HttpRequestMessage request = new(HttpMethod.Post, path)
         {

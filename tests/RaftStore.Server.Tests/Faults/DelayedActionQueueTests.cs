@@ -27,12 +27,12 @@ public sealed class DelayedActionQueueTests
         {
             int mine = number;
             Assert.True(line.TryAdd(30, 1, () =>
-            {
-                lock (happened)
                 {
-                    happened.Add((mine, NodeClock.SystemMs - from));
-                }
-            }));
+                    lock (happened)
+                    {
+                        happened.Add((mine, NodeClock.SystemMs - from));
+                    }
+                }));
         }
 
         Eventually.True(() => Count(happened) == 100, "all of them happen");

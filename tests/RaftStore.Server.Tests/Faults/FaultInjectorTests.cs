@@ -17,9 +17,15 @@ public sealed class FaultInjectorTests
 
         Change(cluster, old, new FaultChange(others, others, new PeerFault(Drops: true, DelayMs: 0), null, null));
 
-        Eventually.True(() => others.All(name => LeaderOf(cluster, name) is { Length: > 0 } leader && leader != old), "the others elect one of them");
+        Eventually.True(
+            () => others.All(name => LeaderOf(cluster, name) is { Length: > 0 } leader && leader != old),
+            "the others elect one of them"
+        );
         await cluster.PutAsync(others[0], "key", "meanwhile");
-        Assert.NotEqual(RefusalReason.None, await cluster[old].Replica!.ConfirmReadAsync(cluster[old].Clock.NowMs + 100));
+        Assert.NotEqual(
+            RefusalReason.None,
+            await cluster[old].Replica!.ConfirmReadAsync(cluster[old].Clock.NowMs + 100)
+        );
         Assert.True(cluster[old].Faults!.FramesDropped > 0);
 
         cluster[old].Faults!.Change(_ => FaultPlan.None);
@@ -36,7 +42,17 @@ public sealed class FaultInjectorTests
         string deaf = cluster.Names.First(name => name != leader);
         long term = cluster[leader].Replica!.Status.Term;
 
-        Change(cluster, deaf, new FaultChange([], [.. cluster.Names.Where(name => name != deaf)], new PeerFault(Drops: true, DelayMs: 0), null, null));
+        Change(
+            cluster,
+            deaf,
+            new FaultChange(
+                [],
+                [.. cluster.Names.Where(name => name != deaf)],
+                new PeerFault(Drops: true, DelayMs: 0),
+                null,
+                null
+            )
+        );
 
         Eventually.True(() => LeaderOf(cluster, deaf).Length == 0, "it knows no leader any more");
         await cluster.PutAsync(leader, "key", "value");
@@ -54,7 +70,17 @@ public sealed class FaultInjectorTests
         await using HostCluster cluster = await StartAsync();
         foreach (string name in cluster.Names)
         {
-            Change(cluster, name, new FaultChange([.. cluster.Names.Where(other => other != name)], [], new PeerFault(Drops: false, DelayMs: 20), null, null));
+            Change(
+                cluster,
+                name,
+                new FaultChange(
+                    [.. cluster.Names.Where(other => other != name)],
+                    [],
+                    new PeerFault(Drops: false, DelayMs: 20),
+                    null,
+                    null
+                )
+            );
         }
 
         long from = NodeClock.SystemMs;
@@ -62,7 +88,10 @@ public sealed class FaultInjectorTests
 
         // There and back: no write is acknowledged before both delays are over.
         Assert.True(NodeClock.SystemMs - from >= 40, $"after {NodeClock.SystemMs - from} ms");
-        Eventually.True(() => cluster.Names.All(name => cluster[name].Faults!.FramesDelayed > 0), "frames of every node were late");
+        Eventually.True(
+            () => cluster.Names.All(name => cluster[name].Faults!.FramesDelayed > 0),
+            "frames of every node were late"
+        );
     }
 
     [Fact]
@@ -74,9 +103,16 @@ public sealed class FaultInjectorTests
         Change(cluster, old, new FaultChange([], [], default, LogStallMs: 600_000, null));
 
         // Only a pending write shows that the disk hangs.
-        Task<WriteOutcome> held = cluster[old].Replica!.WriteAsync(PutCommand.Encode("held"u8, "back"u8), cluster[old].Clock.NowMs + 60_000).AsTask();
-        Eventually.True(() => cluster.Names.Where(name => name != old).All(name => LeaderOf(cluster, name) is { Length: > 0 } leader && leader != old),
-            "another leads");
+        Task<WriteOutcome> held = cluster[old]
+            .Replica!.WriteAsync(PutCommand.Encode("held"u8, "back"u8), cluster[old].Clock.NowMs + 60_000)
+            .AsTask();
+        Eventually.True(
+            () =>
+                cluster
+                    .Names.Where(name => name != old)
+                    .All(name => LeaderOf(cluster, name) is { Length: > 0 } leader && leader != old),
+            "another leads"
+        );
         await cluster.PutAsync(cluster.Names.First(name => name != old), "key", "value");
         cluster[old].Faults!.Change(_ => FaultPlan.None);
         Assert.Equal("value", await cluster.GetAsync(old, "key"));
@@ -111,16 +147,25 @@ public sealed class FaultInjectorTests
         foreach (string name in cluster.Names)
         {
             await cluster.StartAsync(
-                cluster.SettingsOf(name) with { InjectsFaults = true, MinElectionTimeoutMs = electionMs, MaxElectionTimeoutMs = 2 * electionMs });
+                cluster.SettingsOf(name) with
+                {
+                    InjectsFaults = true,
+                    MinElectionTimeoutMs = electionMs,
+                    MaxElectionTimeoutMs = 2 * electionMs,
+                }
+            );
         }
 
         cluster.AwaitLeader();
         return cluster;
     }
 
-    private static void Change(HostCluster cluster, string name, FaultChange change) => cluster[name].Faults!.Change(plan => plan.With(change));
+    private static void Change(HostCluster cluster, string name, FaultChange change) =>
+        cluster[name].Faults!.Change(plan => plan.With(change));
 
     /// <summary>The leader's name according to a node; empty if it knows none.</summary>
     private static string LeaderOf(HostCluster cluster, string name) =>
-        cluster[name].Replica!.Status is { Leader: { IsNone: false } leader } status ? status.Configuration.Find(leader)!.Name : "";
+        cluster[name].Replica!.Status is { Leader: { IsNone: false } leader } status
+            ? status.Configuration.Find(leader)!.Name
+            : "";
 }

@@ -10,7 +10,9 @@ public sealed class FaultsJsonTests
     [Fact]
     public void Parse_Everything_IsRead()
     {
-        FaultChange change = Read("""{"to":["n2"],"from":["n3","n2"],"drop":true,"delayMs":5,"stallLogMs":7,"tickFactor":1.5}""");
+        FaultChange change = Read(
+            """{"to":["n2"],"from":["n3","n2"],"drop":true,"delayMs":5,"stallLogMs":7,"tickFactor":1.5}"""
+        );
 
         Assert.Equal(["n2"], change.To);
         Assert.Equal(["n3", "n2"], change.From);
@@ -39,22 +41,26 @@ public sealed class FaultsJsonTests
     [InlineData("""{"stallLogMs":1,"stallLogMs":2}""", "'stallLogMs' appears twice")]
     [InlineData("""{"to":["\uD800"],"drop":true}""", "half of a surrogate pair")]
     [InlineData("""{"pause":1}""", "cannot have 'pause'. Use to, from, drop, delayMs, stallLogMs, tickFactor")]
-    public void Parse_Malformed_SaysWhatIsWrong(string body, string detail)
-        => Assert.Contains(detail, Parse(body, out _)?.Detail);
+    public void Parse_Malformed_SaysWhatIsWrong(string body, string detail) =>
+        Assert.Contains(detail, Parse(body, out _)?.Detail);
 
     [Fact]
     public void With_PartialChange_KeepsTheRest()
     {
-        FaultPlan plan = FaultPlan.None
-            .With(Read("""{"to":["n2","n3"],"drop":true}"""))
+        FaultPlan plan = FaultPlan
+            .None.With(Read("""{"to":["n2","n3"],"drop":true}"""))
             .With(Read("""{"from":["n2"],"delayMs":9}"""))
             .With(Read("""{"stallLogMs":3,"tickFactor":2}"""))
             .With(Read("""{"to":["n2"],"drop":false}"""));
 
-        Assert.Equal("""{"to":[{"peer":"n3","drop":true,"delayMs":0}],"from":[{"peer":"n2","drop":false,"delayMs":9}],"stallLogMs":3,"tickFactor":2}""",
-            plan.ToString());
+        Assert.Equal(
+            """{"to":[{"peer":"n3","drop":true,"delayMs":0}],"from":[{"peer":"n2","drop":false,"delayMs":9}],"stallLogMs":3,"tickFactor":2}""",
+            plan.ToString()
+        );
         Assert.False(plan.IsNone);
-        FaultPlan healed = plan.With(Read("""{"to":["n3"],"from":["n2"],"drop":false,"stallLogMs":0,"tickFactor":1}"""));
+        FaultPlan healed = plan.With(
+            Read("""{"to":["n3"],"from":["n2"],"drop":false,"stallLogMs":0,"tickFactor":1}""")
+        );
         Assert.True(healed.IsNone);
         Assert.Equal("none", healed.ToString());
     }
@@ -62,7 +68,8 @@ public sealed class FaultsJsonTests
     private static Problem? Parse(string body, out FaultChange change)
     {
         change = null!;
-        return JsonBody.Parse(Encoding.UTF8.GetBytes(body), out Contracts.FaultsRequest request) ?? FaultsJson.Validate(request, out change);
+        return JsonBody.Parse(Encoding.UTF8.GetBytes(body), out Contracts.FaultsRequest request)
+            ?? FaultsJson.Validate(request, out change);
     }
 
     private static FaultChange Read(string body)

@@ -24,7 +24,10 @@ public sealed class ConversationTests(ITestOutputHelper output)
         IEnumerable<string> missing =
             from route in MappedRoute.Of(server)
             from method in route.Methods
-            where !Endpoints.All.Any(endpoint => endpoint.Method == method && Regex.IsMatch(endpoint.Target, PatternOf(route.Path)))
+            where
+                !Endpoints.All.Any(endpoint =>
+                    endpoint.Method == method && Regex.IsMatch(endpoint.Target, PatternOf(route.Path))
+                )
             select $"{method} {route.Path}";
 
         Assert.Empty(missing);

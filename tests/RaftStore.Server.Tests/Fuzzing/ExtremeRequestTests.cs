@@ -15,40 +15,125 @@ using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Fuzzing;
 
-/// <summary>No request gets a 500. Each part of a valid request is replaced in turn by every extreme value, on every route of both APIs.</summary>
+/// <summary>
+/// No request gets a 500. Each part of a valid request is replaced in turn by every extreme value, on every route of
+/// both APIs.
+/// </summary>
 public sealed partial class ExtremeRequestTests : IAsyncLifetime
 {
-    /// <summary>The default run sends every 97th request. A prime, so that the sample does not keep meeting the same parameter or value.</summary>
+    /// <summary>
+    /// The default run sends every 97th request. A prime, so that the sample does not keep meeting the same parameter
+    /// or value.
+    /// </summary>
     private const int SampleStep = 97;
 
-    /// <summary>Watches and locks wait. They are abandoned after this time, which can hide a failure but not cause one.</summary>
+    /// <summary>
+    /// Watches and locks wait. They are abandoned after this time, which can hide a failure but not cause one.
+    /// </summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(400);
 
-    private static readonly long[] Numbers = [long.MinValue, int.MinValue, -1, 0, 1, 7, int.MaxValue, 1L << 32, 9_000_000_000, long.MaxValue];
+    private static readonly long[] Numbers =
+    [
+        long.MinValue,
+        int.MinValue,
+        -1,
+        0,
+        1,
+        7,
+        int.MaxValue,
+        1L << 32,
+        9_000_000_000,
+        long.MaxValue,
+    ];
 
     private static readonly string[] Texts =
     [
-        .. Numbers.Select(number => $"{number}"), "9223372036854775808", "", "true", "%00", "%FF", "%", "%00=1", "AA", "*", "0s", "4294967296ms",
-        $"{long.MaxValue}ms", $"{long.MaxValue}h", "2500000h", $"7.{long.MaxValue}", $"a={long.MaxValue}", $"\"{long.MaxValue}\"", "Basic Og==",
-        "http://a:99999", "127.0.0.1:0", "[::", new string('A', 4096), new string('/', 5464),
+        .. Numbers.Select(number => $"{number}"),
+        "9223372036854775808",
+        "",
+        "true",
+        "%00",
+        "%FF",
+        "%",
+        "%00=1",
+        "AA",
+        "*",
+        "0s",
+        "4294967296ms",
+        $"{long.MaxValue}ms",
+        $"{long.MaxValue}h",
+        "2500000h",
+        $"7.{long.MaxValue}",
+        $"a={long.MaxValue}",
+        $"\"{long.MaxValue}\"",
+        "Basic Og==",
+        "http://a:99999",
+        "127.0.0.1:0",
+        "[::",
+        new string('A', 4096),
+        new string('/', 5464),
     ];
 
     private static readonly string[] JsonValues =
     [
-        .. Texts.Select(text => JsonSerializer.Serialize(text)), .. Numbers.Select(number => $"{number}"),
-        "null", "true", "1e999", "0.5", "[]", "{}", "[null]", "[[]]", "[{}]", "\"\\u0000\"", "\"\\ud800\"",
+        .. Texts.Select(text => JsonSerializer.Serialize(text)),
+        .. Numbers.Select(number => $"{number}"),
+        "null",
+        "true",
+        "1e999",
+        "0.5",
+        "[]",
+        "{}",
+        "[null]",
+        "[[]]",
+        "[{}]",
+        "\"\\u0000\"",
+        "\"\\ud800\"",
     ];
 
     private static readonly string[] Parameters =
     [
-        "key", "key64", "prefix", "prefix64", "start", "end64", "limit", "cursor", "encoding", "consistency", "revision", "min_revision",
-        "consistency=stale&max_staleness", "from_revision", "filter", "progress", "ttl", "lease", "token", "at", "redirect", "force", "timeout",
-        "since", "until", "from", "to", "changes",
+        "key",
+        "key64",
+        "prefix",
+        "prefix64",
+        "start",
+        "end64",
+        "limit",
+        "cursor",
+        "encoding",
+        "consistency",
+        "revision",
+        "min_revision",
+        "consistency=stale&max_staleness",
+        "from_revision",
+        "filter",
+        "progress",
+        "ttl",
+        "lease",
+        "token",
+        "at",
+        "redirect",
+        "force",
+        "timeout",
+        "since",
+        "until",
+        "from",
+        "to",
+        "changes",
     ];
 
     private static readonly string[] Headers =
     [
-        "Idempotency-Key", "RaftStore-Fence", "RaftStore-Session-Ack", "If-Match", "If-None-Match", "Last-Event-ID", "Accept", "Authorization", "Range",
+        "Idempotency-Key",
+        "RaftStore-Fence",
+        "RaftStore-Session-Ack",
+        "If-Match",
+        "If-None-Match",
+        "Last-Event-ID",
+        "Accept",
+        "Authorization",
+        "Range",
     ];
 
     /// <summary>Valid bodies of our own API, by route.</summary>
@@ -73,7 +158,8 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         ["/v1/cluster/transfer"] = """{"to":"x"}""",
         ["/v1/auth/login"] = """{"user":"x","password":""}""",
         ["/v1/auth/users/{name}"] = """{"roles":["root"]}""",
-        ["/v1/auth/roles/{name}"] = """{"permissions":[{"prefix64":"AA","access":"read"},{"start":"a","end":"b","access":"write"}],"admin":["auth"]}""",
+        ["/v1/auth/roles/{name}"] =
+            """{"permissions":[{"prefix64":"AA","access":"read"},{"start":"a","end":"b","access":"write"}],"admin":["auth"]}""",
         ["/v1/auth/tokens"] = """{"name":"x","roles":["root"],"ttl":"1h"}""",
         ["/v1/faults"] = """{"to":["x"],"from":[],"drop":false,"delayMs":0}""",
     };
@@ -116,29 +202,57 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     {
         _server.Service<Services.Auth.PasswordHashing>().Dispose();
 
-        using HttpResponseMessage response = await _server.Client.SendAsync(isGrpc
-            ? RouteExamples.MakeGrpc(_server.BaseAddress, "/etcdserverpb.Auth/UserAdd", [0x0A, 1, (byte)'x', 0x12, 1, (byte)'y'])
-            : Json("POST", "/v3/auth/user/add", """{"name":"x","password":"y"}"""));
+        using HttpResponseMessage response = await _server.Client.SendAsync(
+            isGrpc
+                ? RouteExamples.MakeGrpc(
+                    _server.BaseAddress,
+                    "/etcdserverpb.Auth/UserAdd",
+                    [0x0A, 1, (byte)'x', 0x12, 1, (byte)'y']
+                )
+                : Json("POST", "/v3/auth/user/add", """{"name":"x","password":"y"}""")
+        );
 
         Assert.Contains("Unexpected error", $"{response.Headers}{await response.Content.ReadAsStringAsync()}");
         Assert.StartsWith("System.ObjectDisposedException", Assert.Single(_failures.Lines));
     }
 
-    /// <summary>Values of a message's type. The first is ordinary, and each other differs from it in one field.</summary>
+    /// <summary>
+    /// Values of a message's type. The first is ordinary, and each other differs from it in one field.
+    /// </summary>
     private static IEnumerable<object?> ValuesOf(Type type, int depth)
     {
         type = Nullable.GetUnderlyingType(type) ?? type;
-        byte[][] bytes = [[97], [], [0], [.. Enumerable.Repeat(byte.MaxValue, 4096)], new byte[4097], new byte[4098]];
+        byte[][] bytes =
+        [
+            [97],
+            [],
+            [0],
+            [.. Enumerable.Repeat(byte.MaxValue, 4096)],
+            new byte[4097],
+            new byte[4098],
+        ];
         return type switch
         {
             { IsEnum: true } => new[] { 0, 1, 2, 3, 4, -1, int.MaxValue }.Select(number => Enum.ToObject(type, number)),
             _ when type == typeof(bool) => [false, true],
             _ when type == typeof(long) => Numbers.Prepend(0).Cast<object>(),
             _ when type == typeof(ulong) => [2UL, 0UL, 1UL << 32, ulong.MaxValue],
-            _ when type == typeof(string) => ["x", null, "\0", "http://127.0.0.1:1", "http://a:99999", "unix:///a", new string('A', 4000)],
+            _ when type == typeof(string) =>
+            [
+                "x",
+                null,
+                "\0",
+                "http://127.0.0.1:1",
+                "http://a:99999",
+                "unix:///a",
+                new string('A', 4000),
+            ],
             _ when type == typeof(ReadOnlyMemory<byte>) => bytes.Select(each => (object)new ReadOnlyMemory<byte>(each)),
             _ when type == typeof(byte[]) => bytes,
-            { IsGenericType: true } => ValuesOf(type.GenericTypeArguments[0], depth).OfType<object>().Select(item => ListOf(type, item)).Append(null),
+            { IsGenericType: true } => ValuesOf(type.GenericTypeArguments[0], depth)
+                .OfType<object>()
+                .Select(item => ListOf(type, item))
+                .Append(null),
             _ => depth == 0 ? [null] : MessagesOf(type, depth).Append(null),
         };
     }
@@ -152,9 +266,16 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
             foreach (object? value in ValuesOf(varied.PropertyType, depth - 1))
             {
                 object message = Activator.CreateInstance(type)!;
-                foreach (PropertyInfo other in fields.Where(field => field.PropertyType.IsValueType || field.PropertyType == typeof(string)))
+                foreach (
+                    PropertyInfo other in fields.Where(field =>
+                        field.PropertyType.IsValueType || field.PropertyType == typeof(string)
+                    )
+                )
                 {
-                    other.SetValue(message, other.Name is "RangeEnd" or "Password" ? null : ValuesOf(other.PropertyType, 0).First());
+                    other.SetValue(
+                        message,
+                        other.Name is "RangeEnd" or "Password" ? null : ValuesOf(other.PropertyType, 0).First()
+                    );
                 }
 
                 varied.SetValue(message, value);
@@ -178,13 +299,16 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     {
         List<string> variations = [];
         string field = "";
-        for (Utf8JsonReader reader = new(Encoding.ASCII.GetBytes(json)); reader.Read();)
+        for (Utf8JsonReader reader = new(Encoding.ASCII.GetBytes(json)); reader.Read(); )
         {
             if (reader.TokenType == JsonTokenType.PropertyName)
             {
                 field = reader.GetString()!;
             }
-            else if (reader.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject) && seen?.Add($"{reader.CurrentDepth}{field}") != false)
+            else if (
+                reader.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject)
+                && seen?.Add($"{reader.CurrentDepth}{field}") != false
+            )
             {
                 Utf8JsonReader end = reader;
                 end.Skip();
@@ -201,9 +325,16 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
 
     private async Task SendToOwnApiAsync(int step)
     {
-        foreach (MappedRoute route in MappedRoute.Of(_server).Where(route => route.Etcd is null && route.Policy.MetricName != "etcd"))
+        foreach (
+            MappedRoute route in MappedRoute
+                .Of(_server)
+                .Where(route => route.Etcd is null && route.Policy.MetricName != "etcd")
+        )
         {
-            await SendAsync(route.Methods.Where(method => method != "HEAD").SelectMany(method => Variations(route, method)), step);
+            await SendAsync(
+                route.Methods.Where(method => method != "HEAD").SelectMany(method => Variations(route, method)),
+                step
+            );
         }
 
         await AssertNoFailureAsync();
@@ -215,9 +346,13 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         foreach (FieldInfo field in typeof(EtcdMethods).GetFields())
         {
             string path = ((IMethod)field.GetValue(null)!).FullName;
-            string? gateway = routes.FirstOrDefault(route => route.Etcd?.Method.FullName == path && !route.Policy.IsGrpc)?.Path;
-            MethodInfo vary = GetType().GetMethod(nameof(EtcdVariations), BindingFlags.NonPublic | BindingFlags.Instance)!;
-            object requests = vary.MakeGenericMethod(field.FieldType.GenericTypeArguments[0]).Invoke(this, [path, gateway])!;
+            string? gateway = routes
+                .FirstOrDefault(route => route.Etcd?.Method.FullName == path && !route.Policy.IsGrpc)
+                ?.Path;
+            MethodInfo vary = GetType()
+                .GetMethod(nameof(EtcdVariations), BindingFlags.NonPublic | BindingFlags.Instance)!;
+            object requests = vary.MakeGenericMethod(field.FieldType.GenericTypeArguments[0])
+                .Invoke(this, [path, gateway])!;
             await SendAsync((IEnumerable<HttpRequestMessage>)requests, step);
         }
 
@@ -262,7 +397,11 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
             ArrayBufferWriter<byte> encoded = new();
             EtcdModel.Instance.Serialize(encoded, message);
             yield return RouteExamples.MakeGrpc(_server.BaseAddress, path, encoded.WrittenSpan.ToArray());
-            yield return RouteExamples.MakeGrpc(_server.BaseAddress, path, encoded.WrittenSpan[..(encoded.WrittenCount / 2)].ToArray());
+            yield return RouteExamples.MakeGrpc(
+                _server.BaseAddress,
+                path,
+                encoded.WrittenSpan[..(encoded.WrittenCount / 2)].ToArray()
+            );
             if (gateway is not null)
             {
                 encoded.Clear();
@@ -276,36 +415,55 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         }
     }
 
-    private HttpRequestMessage Json(string method, string target, string body) => new(
-        new HttpMethod(method),
-        new Uri(_server.BaseAddress + target[1..].Replace(' ', '+'), new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }))
-    {
-        Content = method is "GET" or "DELETE" ? null : new StringContent(body, Encoding.UTF8, "application/json"),
-    };
-
-    private Task SendAsync(IEnumerable<HttpRequestMessage> requests, int step = 1)
-        => Parallel.ForEachAsync(requests.Where((_, index) => index % step == 0), new ParallelOptions { MaxDegreeOfParallelism = 48 }, async (request, _) =>
+    private HttpRequestMessage Json(string method, string target, string body) =>
+        new(
+            new HttpMethod(method),
+            new Uri(
+                _server.BaseAddress + target[1..].Replace(' ', '+'),
+                new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }
+            )
+        )
         {
-            using CancellationTokenSource timeout = new(Timeout);
-            string body = request.Content is null ? "" : await request.Content.ReadAsStringAsync(CancellationToken.None);
-            try
-            {
-                using HttpResponseMessage response = await _server.Client.SendAsync(request, timeout.Token);
-                string headers = $"{response.Headers}{response.TrailingHeaders}";
+            Content = method is "GET" or "DELETE" ? null : new StringContent(body, Encoding.UTF8, "application/json"),
+        };
 
-                // etcd's locks and elections refuse with the code Unknown, which is a 500 too.
-                bool isInternal = response.StatusCode == HttpStatusCode.InternalServerError
-                    && !Regex.IsMatch(await response.Content.ReadAsStringAsync(CancellationToken.None), "\"code\":2[,}]");
-                if (isInternal || headers.Contains("Exception was"))
+    private Task SendAsync(IEnumerable<HttpRequestMessage> requests, int step = 1) =>
+        Parallel.ForEachAsync(
+            requests.Where((_, index) => index % step == 0),
+            new ParallelOptions { MaxDegreeOfParallelism = 48 },
+            async (request, _) =>
+            {
+                using CancellationTokenSource timeout = new(Timeout);
+                string body = request.Content is null
+                    ? ""
+                    : await request.Content.ReadAsStringAsync(CancellationToken.None);
+                try
                 {
-                    _failures.Add($"{request.Method} {request.RequestUri!.PathAndQuery} {request.Headers} {body}".ReplaceLineEndings(" "));
+                    using HttpResponseMessage response = await _server.Client.SendAsync(request, timeout.Token);
+                    string headers = $"{response.Headers}{response.TrailingHeaders}";
+
+                    // etcd's locks and elections refuse with the code Unknown, which is a 500 too.
+                    bool isInternal =
+                        response.StatusCode == HttpStatusCode.InternalServerError
+                        && !Regex.IsMatch(
+                            await response.Content.ReadAsStringAsync(CancellationToken.None),
+                            "\"code\":2[,}]"
+                        );
+                    if (isInternal || headers.Contains("Exception was"))
+                    {
+                        _failures.Add(
+                            $"{request.Method} {request.RequestUri!.PathAndQuery} {request.Headers} {body}".ReplaceLineEndings(
+                                " "
+                            )
+                        );
+                    }
+                }
+                catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException)
+                {
+                    // If the node has broken off a response, its log says so.
                 }
             }
-            catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException)
-            {
-                // If the node has broken off a response, its log says so.
-            }
-        });
+        );
 
     private async Task AssertNoFailureAsync()
     {
@@ -321,11 +479,18 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         public void Add(string line) => Lines.Enqueue(line[..Math.Min(line.Length, 700)]);
 
         /// <summary>Ignores Kestrel and gRPC, which also log errors when a client disconnects.</summary>
-        public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("RaftStore") ? this : NullLogger.Instance;
+        public ILogger CreateLogger(string categoryName) =>
+            categoryName.StartsWith("RaftStore") ? this : NullLogger.Instance;
 
         public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Error;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        )
         {
             if (IsEnabled(logLevel) && exception is not null)
             {
@@ -336,8 +501,6 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

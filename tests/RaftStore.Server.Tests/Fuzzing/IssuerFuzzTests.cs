@@ -6,8 +6,10 @@ using RaftStore.Services.Issuers;
 
 namespace RaftStore.Server.Tests.Fuzzing;
 
-/// <summary>Anybody can send a token, and an issuer can send any key set. Neither reader may throw anything else than its own error, and no changed token may
-/// pass.</summary>
+/// <summary>
+/// Anybody can send a token, and an issuer can send any key set. Neither reader may throw anything else than its own
+/// error, and no changed token may pass.
+/// </summary>
 [Trait("Category", "Fuzz")]
 public sealed class IssuerFuzzTests : IDisposable
 {
@@ -22,7 +24,9 @@ public sealed class IssuerFuzzTests : IDisposable
     public void Tokens_AnyBytes_PassOnlyUnchanged(bool isDecoded, int seed)
     {
         string[] keys = JwkSet.Read(Encoding.UTF8.GetBytes(_issuer.KeySet));
-        string token = _issuer.Sign("ada", DateTimeOffset.UnixEpoch.AddYears(60), (_, claims) => claims["groups"] = new JsonArray("a", 1));
+        string token = _issuer.Sign("ada", DateTimeOffset.UnixEpoch.AddYears(60), (_, claims) =>
+            claims["groups"] = new JsonArray("a", 1)
+        );
         string[] parts = token.Split('.');
         byte[] decoded = [.. Base64Url.DecodeFromChars(parts[0]), (byte)'\n', .. Base64Url.DecodeFromChars(parts[1])];
         byte[] sample = isDecoded ? decoded : Encoding.ASCII.GetBytes(token);
@@ -54,7 +58,9 @@ public sealed class IssuerFuzzTests : IDisposable
         _issuer.Rotate("ES256");
         Jwt curve = Jwt.Read(_issuer.Sign("ada", DateTimeOffset.UnixEpoch))!;
 
-        Fuzzer.Of(73, [Encoding.UTF8.GetBytes(_issuer.KeySet)], Describe, inputs: 5_000, maxAllocatedBytes: 512 << 10).Run(minPaths: 5);
+        Fuzzer
+            .Of(73, [Encoding.UTF8.GetBytes(_issuer.KeySet)], Describe, inputs: 5_000, maxAllocatedBytes: 512 << 10)
+            .Run(minPaths: 5);
 
         string Describe(byte[] input)
         {

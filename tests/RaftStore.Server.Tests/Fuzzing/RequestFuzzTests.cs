@@ -18,7 +18,9 @@ using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Tests.Fuzzing;
 
-/// <summary>Random input from unauthenticated clients: requests, bodies, cursors, DNS answers, bytes on the peer port.</summary>
+/// <summary>
+/// Random input from unauthenticated clients: requests, bodies, cursors, DNS answers, bytes on the peer port.
+/// </summary>
 public sealed class RequestFuzzTests
 {
     [Fact]
@@ -41,23 +43,32 @@ public sealed class RequestFuzzTests
             "http://host/v1/kv?start64=AA&end64=_w&cursor=abc&count_only=true"u8.ToArray(),
         ];
         HeaderDictionary headers = new();
-        Fuzzer.Of(
-            42,
-            samples,
-            bytes =>
-            {
-                RequestTarget target = RequestTarget.Parse(Encoding.Latin1.GetString(bytes));
-                bool hasDots = RequestTarget.HasDotSegment(target.Path);
-                if (!target.HasKey && target.Path is not "/v1/kv")
+        Fuzzer
+            .Of(
+                42,
+                samples,
+                bytes =>
                 {
-                    return $"elsewhere {hasDots}";
-                }
+                    RequestTarget target = RequestTarget.Parse(Encoding.Latin1.GetString(bytes));
+                    bool hasDots = RequestTarget.HasDotSegment(target.Path);
+                    if (!target.HasKey && target.Path is not "/v1/kv")
+                    {
+                        return $"elsewhere {hasDots}";
+                    }
 
-                Problem? problem = KvRequest.Parse(target, out _);
-                string given = string.Join(',', KeyQuery.List.Rows.Union(KeyQuery.Put.Rows).Where(row => row.IsIn(target)).Select(row => row.Name));
-                return $"{problem?.Detail ?? $"parsed {hasDots}"} | {target.HasKey} {given}";
-            },
-            maxAllocatedBytes: 256 << 10).Run(minPaths: 10);
+                    Problem? problem = KvRequest.Parse(target, out _);
+                    string given = string.Join(
+                        ',',
+                        KeyQuery
+                            .List.Rows.Union(KeyQuery.Put.Rows)
+                            .Where(row => row.IsIn(target))
+                            .Select(row => row.Name)
+                    );
+                    return $"{problem?.Detail ?? $"parsed {hasDots}"} | {target.HasKey} {given}";
+                },
+                maxAllocatedBytes: 256 << 10
+            )
+            .Run(minPaths: 10);
     }
 
     [Fact]
@@ -66,10 +77,11 @@ public sealed class RequestFuzzTests
     {
         ulong digest = ListCursor.Digest(KeyRange.From(default), reverse: false, keysOnly: false);
         byte[] sample = Encoding.ASCII.GetBytes(new ListCursor(7, digest, "last"u8.ToArray()).Encode());
-        Fuzzer.Of(
-            43,
-            [sample],
-            bytes => ListCursor.TryDecode(Encoding.Latin1.GetString(bytes), digest, out _)?.Detail ?? "read").Run(minPaths: 2);
+        Fuzzer
+            .Of(43, [sample], bytes =>
+                ListCursor.TryDecode(Encoding.Latin1.GetString(bytes), digest, out _)?.Detail ?? "read"
+            )
+            .Run(minPaths: 2);
     }
 
     [Fact]
@@ -85,12 +97,13 @@ public sealed class RequestFuzzTests
             ProtobufMessages.Encode(HandshakeRules.CreateBootstrapRequest(other, "n1")),
             ProtobufMessages.Encode(HandshakeRules.CreateProbe(other)),
         ];
-        Fuzzer.Of(
-            46,
-            samples,
-            bytes => ProtobufMessages.TryParse<HandshakeRequest>(bytes) is { } hello
-                ? $"{HandshakeRules.Respond(hello, self, members).Refusal} {HandshakeRules.Respond(hello, self, null, canBootstrap: false).Refusal}"
-                : "refused").Run(minPaths: 6);
+        Fuzzer
+            .Of(46, samples, bytes =>
+                ProtobufMessages.TryParse<HandshakeRequest>(bytes) is { } hello
+                    ? $"{HandshakeRules.Respond(hello, self, members).Refusal} {HandshakeRules.Respond(hello, self, null, canBootstrap: false).Refusal}"
+                    : "refused"
+            )
+            .Run(minPaths: 6);
     }
 
     [Fact]
@@ -100,33 +113,36 @@ public sealed class RequestFuzzTests
         byte[] frame = new byte[40];
         frame[0] = 40;
         frame[4] = 32;
-        Fuzzer.Of(
-            45,
-            [frame, [0, 0, 0, 0, .. frame, .. frame]],
-            bytes =>
-            {
-                int frames = 0;
-                FrameSplitter cutter = new(_ =>
+        Fuzzer
+            .Of(
+                45,
+                [frame, [0, 0, 0, 0, .. frame, .. frame]],
+                bytes =>
                 {
-                    frames++;
-                    return null;
-                });
-                for (int offset = 0; offset < bytes.Length;)
-                {
-                    Span<byte> buffer = cutter.GetBuffer();
-                    int count = Math.Min(buffer.Length, bytes.Length - offset);
-                    bytes.AsSpan(offset, count).CopyTo(buffer);
-                    offset += count;
-                    if (cutter.Advance(count) is { } error)
+                    int frames = 0;
+                    FrameSplitter cutter = new(_ =>
                     {
-                        return error;
+                        frames++;
+                        return null;
+                    });
+                    for (int offset = 0; offset < bytes.Length; )
+                    {
+                        Span<byte> buffer = cutter.GetBuffer();
+                        int count = Math.Min(buffer.Length, bytes.Length - offset);
+                        bytes.AsSpan(offset, count).CopyTo(buffer);
+                        offset += count;
+                        if (cutter.Advance(count) is { } error)
+                        {
+                            return error;
+                        }
                     }
-                }
 
-                return frames == 0 ? "no frame" : "frames";
-            },
-            maxAllocatedBytes: 65L << 20,
-            inputs: 5_000).Run(minPaths: 2);
+                    return frames == 0 ? "no frame" : "frames";
+                },
+                maxAllocatedBytes: 65L << 20,
+                inputs: 5_000
+            )
+            .Run(minPaths: 2);
     }
 
     private static void FuzzBodies(int inputs)
@@ -140,19 +156,43 @@ public sealed class RequestFuzzTests
             """{"permissions":[{"prefix64":"AA","access":"read"},{"start":"a","end":"b","access":"write"}],"admin":["auth"]}"""u8.ToArray(),
             """{"compare":[{"key":"YQ==","target":"value","op":"=","value":"YQ=="}],"success":[{"txn":{"failure":[{"get":{"end":"YQ=="}}]}}]}"""u8.ToArray(),
         ];
-        Fuzzer.Of(
-            41,
-            samples,
-            bytes => string.Join(
-                " | ",
-                (JsonBody.Parse(bytes, out Contracts.AddMemberRequest member) ?? MembersJson.Validate(member, out _))?.Detail ?? "a member",
-                (JsonBody.Parse(bytes, out Dictionary<string, JsonElement> settings) ?? SettingsJson.Validate(settings, []))?.Detail ?? "settings",
-                (JsonBody.Parse(bytes, out Contracts.FaultsRequest faults) ?? FaultsJson.Validate(faults, out _))?.Detail ?? "faults",
-                (JsonBody.Parse(bytes, out Contracts.PutRoleRequest role) ?? AuthJson.Validate(role, "r", out _))?.Detail ?? "a role",
-                (JsonBody.Parse(bytes, out Contracts.TransactionRequest txn, TransactionParser.Limits) ?? TransactionParser.Parse(txn, out _))?.Detail
-                    ?? "a transaction"),
-            inputs: inputs,
-            maxAllocatedBytes: 256 << 10,
-            test: nameof(Bodies_AnyBytes_AreReadOrRefused)).Run(minPaths: 20);
+        Fuzzer
+            .Of(
+                41,
+                samples,
+                bytes =>
+                    string.Join(
+                        " | ",
+                        (
+                            JsonBody.Parse(bytes, out Contracts.AddMemberRequest member)
+                            ?? MembersJson.Validate(member, out _)
+                        )?.Detail
+                            ?? "a member",
+                        (
+                            JsonBody.Parse(bytes, out Dictionary<string, JsonElement> settings)
+                            ?? SettingsJson.Validate(settings, [])
+                        )?.Detail
+                            ?? "settings",
+                        (
+                            JsonBody.Parse(bytes, out Contracts.FaultsRequest faults)
+                            ?? FaultsJson.Validate(faults, out _)
+                        )?.Detail
+                            ?? "faults",
+                        (
+                            JsonBody.Parse(bytes, out Contracts.PutRoleRequest role)
+                            ?? AuthJson.Validate(role, "r", out _)
+                        )?.Detail
+                            ?? "a role",
+                        (
+                            JsonBody.Parse(bytes, out Contracts.TransactionRequest txn, TransactionParser.Limits)
+                            ?? TransactionParser.Parse(txn, out _)
+                        )?.Detail
+                            ?? "a transaction"
+                    ),
+                inputs: inputs,
+                maxAllocatedBytes: 256 << 10,
+                test: nameof(Bodies_AnyBytes_AreReadOrRefused)
+            )
+            .Run(minPaths: 20);
     }
 }

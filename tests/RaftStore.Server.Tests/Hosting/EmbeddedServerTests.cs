@@ -26,18 +26,26 @@ public sealed class EmbeddedServerTests : IDisposable
     [InlineData(false)]
     public async Task ThreeServers_OneHasAFatalDiskError_TheOthersKeepServing(bool isLeader)
     {
-        Dictionary<string, string> cluster = Enumerable.Range(0, 3).ToDictionary(i => $"n{i}", _ => $"127.0.0.1:{Ports.Next()}");
+        Dictionary<string, string> cluster = Enumerable
+            .Range(0, 3)
+            .ToDictionary(i => $"n{i}", _ => $"127.0.0.1:{Ports.Next()}");
         MemoryFileSystem[] disks = [new(), new(), new()];
-        RaftStoreServerOptions[] options = [.. disks.Select((disk, i) => new RaftStoreServerOptions
-        {
-            DataDirectory = "/data",
-            FileSystem = disk,
-            Name = $"n{i}",
-            ListenUrl = $"http://127.0.0.1:{Ports.Next()}",
-            InitialCluster = cluster,
-            MaxMemoryBytes = 256 << 20,
-            Flags = { ["election-timeout-min"] = "500ms" },
-        })];
+        RaftStoreServerOptions[] options =
+        [
+            .. disks.Select(
+                (disk, i) =>
+                    new RaftStoreServerOptions
+                    {
+                        DataDirectory = "/data",
+                        FileSystem = disk,
+                        Name = $"n{i}",
+                        ListenUrl = $"http://127.0.0.1:{Ports.Next()}",
+                        InitialCluster = cluster,
+                        MaxMemoryBytes = 256 << 20,
+                        Flags = { ["election-timeout-min"] = "500ms" },
+                    }
+            ),
+        ];
         await using RaftStoreServer first = await RaftStoreServer.StartAsync(options[0]);
         await using RaftStoreServer second = await RaftStoreServer.StartAsync(options[1]);
         await using RaftStoreServer third = await RaftStoreServer.StartAsync(options[2]);
@@ -52,14 +60,31 @@ public sealed class EmbeddedServerTests : IDisposable
         disks[victim].BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, 5, "I/O error");
         await PutAsync(survivors[0], "during", "2");
 
-        StorageIoException failure = await Assert.ThrowsAsync<StorageIoException>(() => servers[victim].Completion.WaitAsync(Deadline));
+        StorageIoException failure = await Assert.ThrowsAsync<StorageIoException>(() =>
+            servers[victim].Completion.WaitAsync(Deadline)
+        );
         Assert.Contains("I/O error", failure.Message);
-        Assert.True(idle.Client.Poll(Deadline, SelectMode.SelectRead) && idle.Available == 0, "the failed server closes its connections without a response");
+        Assert.True(
+            idle.Client.Poll(Deadline, SelectMode.SelectRead) && idle.Available == 0,
+            "the failed server closes its connections without a response"
+        );
         await Assert.ThrowsAsync<HttpRequestException>(() => GetAsync(servers[victim], "before"));
-        Assert.Same(failure, (await Assert.ThrowsAsync<InvalidOperationException>(() => servers[victim].WaitUntilReadyAsync())).InnerException);
+        Assert.Same(
+            failure,
+            (
+                await Assert.ThrowsAsync<InvalidOperationException>(() => servers[victim].WaitUntilReadyAsync())
+            ).InnerException
+        );
         await PutAsync(survivors[0], "a", "3");
         await PutAsync(survivors[1], "b", "4");
-        Assert.Equal(("1", "4", "3"), (await GetAsync(survivors[0], "before"), await GetAsync(survivors[0], "b"), await GetAsync(survivors[1], "a")));
+        Assert.Equal(
+            ("1", "4", "3"),
+            (
+                await GetAsync(survivors[0], "before"),
+                await GetAsync(survivors[0], "b"),
+                await GetAsync(survivors[1], "a")
+            )
+        );
         Assert.All(survivors, server => Assert.False(server.Completion.IsCompleted));
 
         // The failed server has released its ports and its directory.
@@ -76,7 +101,10 @@ public sealed class EmbeddedServerTests : IDisposable
         await server.WaitUntilReadyAsync().WaitAsync(Deadline);
 
         Assert.NotEqual(0, IPEndPoint.Parse(server.PeerAddress).Port);
-        Assert.Contains($"\"http://{server.ClientUrls[0].Authority}\"", await _client.GetStringAsync(new Uri(server.ClientUrls[0], "/v1/cluster")));
+        Assert.Contains(
+            $"\"http://{server.ClientUrls[0].Authority}\"",
+            await _client.GetStringAsync(new Uri(server.ClientUrls[0], "/v1/cluster"))
+        );
 
         await server.StopAsync().WaitAsync(Deadline);
         Assert.True(server.Stopping.IsCancellationRequested && server.Completion.IsCompletedSuccessfully);
@@ -116,10 +144,15 @@ public sealed class EmbeddedServerTests : IDisposable
     public async Task Put_HostsHeapExceedsTheNodesBudget_IsAccepted()
     {
         byte[] hostsData = new byte[128 << 20];
-        await using RaftStoreServer server = await RaftStoreServer.StartAsync(new() { DataDirectory = _data.FullName, MaxMemoryBytes = hostsData.Length });
+        await using RaftStoreServer server = await RaftStoreServer.StartAsync(
+            new() { DataDirectory = _data.FullName, MaxMemoryBytes = hostsData.Length }
+        );
         await server.WaitUntilReadyAsync().WaitAsync(Deadline);
 
-        using HttpResponseMessage response = await _client.PutAsync(new Uri(server.ClientUrls[0], "/v1/kv/large"), new ByteArrayContent(new byte[500_000]));
+        using HttpResponseMessage response = await _client.PutAsync(
+            new Uri(server.ClientUrls[0], "/v1/kv/large"),
+            new ByteArrayContent(new byte[500_000])
+        );
 
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
         GC.KeepAlive(hostsData);
@@ -129,7 +162,12 @@ public sealed class EmbeddedServerTests : IDisposable
     public async Task Server_OnThePortableFileSystem_KeepsItsDataOverARestartAndWarns()
     {
         using LineLogger log = new();
-        RaftStoreServerOptions options = new() { DataDirectory = _data.FullName, FileSystem = new PortableFileSystem(), LoggerFactory = log };
+        RaftStoreServerOptions options = new()
+        {
+            DataDirectory = _data.FullName,
+            FileSystem = new PortableFileSystem(),
+            LoggerFactory = log,
+        };
         await using (RaftStoreServer first = await RaftStoreServer.StartAsync(options))
         {
             await PutAsync(first, "key", "value");
@@ -151,7 +189,10 @@ public sealed class EmbeddedServerTests : IDisposable
     {
         RaftStoreServerOptions options = new() { DataDirectory = _data.FullName, Flags = { [flag] = value } };
 
-        Assert.Contains(message, (await Assert.ThrowsAsync<SettingsException>(() => RaftStoreServer.StartAsync(options))).Message);
+        Assert.Contains(
+            message,
+            (await Assert.ThrowsAsync<SettingsException>(() => RaftStoreServer.StartAsync(options))).Message
+        );
         Assert.Empty(_data.EnumerateFileSystemInfos());
     }
 
@@ -159,39 +200,47 @@ public sealed class EmbeddedServerTests : IDisposable
     public async Task Disk_Full_RaisesEtcdsAlarmUntilThereIsSpace()
     {
         MemoryFileSystem disk = new();
-        await using RaftStoreServer server = await RaftStoreServer.StartAsync(new RaftStoreServerOptions { DataDirectory = "/data", FileSystem = disk });
+        await using RaftStoreServer server = await RaftStoreServer.StartAsync(
+            new RaftStoreServerOptions { DataDirectory = "/data", FileSystem = disk }
+        );
         await PutAsync(server, "key", "value");
 
         // Not the bytes in use: the node may be building a spare segment, and would make room by deleting it.
         disk.CapacityBytes = 0;
         await Eventually.HoldsAsync("the node is unhealthy", async () => !await IsHealthyAsync());
-        using HttpResponseMessage alarms = await _client.PostAsync(new Uri(server.ClientUrls[0], "/v3/maintenance/alarm"), new StringContent("{}"));
+        using HttpResponseMessage alarms = await _client.PostAsync(
+            new Uri(server.ClientUrls[0], "/v3/maintenance/alarm"),
+            new StringContent("{}")
+        );
         Assert.Contains("NOSPACE", await alarms.Content.ReadAsStringAsync());
 
         disk.CapacityBytes = long.MaxValue;
         await Eventually.HoldsAsync("the node is healthy", IsHealthyAsync);
 
-        async Task<bool> IsHealthyAsync() => (await _client.GetAsync(new Uri(server.ClientUrls[0], "/health?serializable=true"))).IsSuccessStatusCode;
+        async Task<bool> IsHealthyAsync() =>
+            (await _client.GetAsync(new Uri(server.ClientUrls[0], "/health?serializable=true"))).IsSuccessStatusCode;
     }
 
     private async Task<int> FindLeaderAsync(RaftStoreServer server)
     {
         string? leader = null;
-        await Eventually.HoldsAsync(
-            "there is a leader",
-            async () =>
-            {
-                using HttpResponseMessage response = await _client.GetAsync(new Uri(server.ClientUrls[0], "/v1/status"));
-                leader = response.Headers.TryGetValues("RaftStore-Leader", out IEnumerable<string>? names) ? names.Single() : null;
-                return leader is ['n', _];
-            });
+        await Eventually.HoldsAsync("there is a leader", async () =>
+        {
+            using HttpResponseMessage response = await _client.GetAsync(new Uri(server.ClientUrls[0], "/v1/status"));
+            leader = response.Headers.TryGetValues("RaftStore-Leader", out IEnumerable<string>? names)
+                ? names.Single()
+                : null;
+            return leader is ['n', _];
+        });
         return leader![1] - '0';
     }
 
     /// <summary>Retries until the write is acknowledged: the cluster may be electing a leader.</summary>
-    private Task PutAsync(RaftStoreServer server, string key, string value) => Eventually.HoldsAsync(
-        $"{key} is written",
-        async () => (await _client.PutAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key), value)).IsSuccessStatusCode);
+    private Task PutAsync(RaftStoreServer server, string key, string value) =>
+        Eventually.HoldsAsync($"{key} is written", async () =>
+            (await _client.PutAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key), value)).IsSuccessStatusCode
+        );
 
-    private Task<string> GetAsync(RaftStoreServer server, string key) => _client.GetStringAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key));
+    private Task<string> GetAsync(RaftStoreServer server, string key) =>
+        _client.GetStringAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key));
 }

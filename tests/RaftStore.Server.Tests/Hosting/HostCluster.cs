@@ -22,7 +22,10 @@ internal sealed class HostCluster : IAsyncDisposable
     public HostCluster(int nodes)
     {
         int[] ports = [.. Enumerable.Range(0, nodes).Select(_ => Ports.Next())];
-        _initialMembers = [.. Enumerable.Range(1, nodes).Select(i => new InitialMember($"n{i}", $"127.0.0.1:{ports[i - 1]}"))];
+        _initialMembers =
+        [
+            .. Enumerable.Range(1, nodes).Select(i => new InitialMember($"n{i}", $"127.0.0.1:{ports[i - 1]}")),
+        ];
     }
 
     public IEnumerable<string> Names => _initialMembers.Select(member => member.Name);
@@ -42,25 +45,28 @@ internal sealed class HostCluster : IAsyncDisposable
         }
     }
 
-    public ServerSettings SettingsOf(string name) => new()
-    {
-        Name = name,
-        DataPath = PathOf(name),
-        Listen = [$"http://127.0.0.1:1/{name}"],
-        PeerListen = PeerAddressOf(name),
-        InitialMembers = _initialMembers,
-        Advertise = $"http://clients-of-{name}",
-        PeerAdvertise = PeerAddressOf(name),
-        HeartbeatMs = 50,
-        MinElectionTimeoutMs = 300,
-        MaxElectionTimeoutMs = 600,
-    };
+    public ServerSettings SettingsOf(string name) =>
+        new()
+        {
+            Name = name,
+            DataPath = PathOf(name),
+            Listen = [$"http://127.0.0.1:1/{name}"],
+            PeerListen = PeerAddressOf(name),
+            InitialMembers = _initialMembers,
+            Advertise = $"http://clients-of-{name}",
+            PeerAdvertise = PeerAddressOf(name),
+            HeartbeatMs = 50,
+            MinElectionTimeoutMs = 300,
+            MaxElectionTimeoutMs = 600,
+        };
 
     public Task StartAsync(string name) => StartAsync(SettingsOf(name));
 
     public async Task StartAsync(ServerSettings settings)
     {
-        NodeHost host = new(settings, NullLoggerFactory.Instance, failure => End(NodeFailure.From(failure).ExitCode, NodeFailure.From(failure).Line));
+        NodeHost host = new(settings, NullLoggerFactory.Instance, failure =>
+            End(NodeFailure.From(failure).ExitCode, NodeFailure.From(failure).Line)
+        );
         host.Stopping.Register(() => End(0, "removed"));
         _hosts[settings.Name] = host;
         await host.StartAsync();
@@ -90,12 +96,16 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public void AwaitLeader() =>
         Eventually.True(
-            () => _hosts.Values.All(host => host.Replica is { } replica && !replica.Status.Leader.IsNone)
+            () =>
+                _hosts.Values.All(host => host.Replica is { } replica && !replica.Status.Leader.IsNone)
                 && _hosts.Values.Select(host => host.Replica!.Status.Leader).Distinct().Count() == 1,
             $"all of {string.Join(',', _hosts.Keys)} know one leader; "
-                + $"{string.Join("; ", _hosts.Select(pair => $"{pair.Key}: {pair.Value.Phase} {pair.Value.PhaseDetail} {EndOf(pair.Key)}"))}");
+                + $"{string.Join("; ", _hosts.Select(pair => $"{pair.Key}: {pair.Value.Phase} {pair.Value.PhaseDetail} {EndOf(pair.Key)}"))}"
+        );
 
-    /// <summary>Writes through a node, and retries until it is applied: writing a value twice does no harm here.</summary>
+    /// <summary>
+    /// Writes through a node, and retries until it is applied: writing a value twice does no harm here.
+    /// </summary>
     public async Task PutAsync(string name, string key, string value)
     {
         byte[] command = PutCommand.Encode(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
@@ -104,8 +114,7 @@ internal sealed class HostCluster : IAsyncDisposable
         do
         {
             outcome = await _hosts[name].Replica!.WriteAsync(command, NodeClock.SystemMs + 5000);
-        }
-        while (outcome.Certainty != WriteCertainty.Applied && NodeClock.SystemMs < deadlineMs);
+        } while (outcome.Certainty != WriteCertainty.Applied && NodeClock.SystemMs < deadlineMs);
         Assert.Equal(WriteCertainty.Applied, outcome.Certainty);
     }
 
@@ -117,11 +126,12 @@ internal sealed class HostCluster : IAsyncDisposable
         do
         {
             refusal = await replica.ConfirmReadAsync(NodeClock.SystemMs + 5000);
-        }
-        while (refusal != RefusalReason.None && NodeClock.SystemMs < deadlineMs);
+        } while (refusal != RefusalReason.None && NodeClock.SystemMs < deadlineMs);
         Assert.Equal(RefusalReason.None, refusal);
         KvView view = replica.View!;
-        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item) ? Encoding.UTF8.GetString(item.Value.Span) : null;
+        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item)
+            ? Encoding.UTF8.GetString(item.Value.Span)
+            : null;
     }
 
     public async ValueTask DisposeAsync()

@@ -55,7 +55,8 @@ public sealed class NodeHostTests
 
             Assert.Equal(
                 ["http://clients-of-n1", "http://clients-of-n2", "http://clients-of-n3"],
-                cluster[reader].Members!.Voters.Select(member => member.ClientAddress));
+                cluster[reader].Members!.Voters.Select(member => member.ClientAddress)
+            );
         }
     }
 
@@ -87,7 +88,12 @@ public sealed class NodeHostTests
         await using HostCluster cluster = new(nodes: 3);
         await cluster.StartAllAsync();
         cluster.AwaitLeader();
-        InitialMember[] moved = [new("n1", cluster.PeerAddressOf("n2")), new("n2", cluster.PeerAddressOf("n3")), new("n3", cluster.PeerAddressOf("n1"))];
+        InitialMember[] moved =
+        [
+            new("n1", cluster.PeerAddressOf("n2")),
+            new("n2", cluster.PeerAddressOf("n3")),
+            new("n3", cluster.PeerAddressOf("n1")),
+        ];
         foreach (string name in cluster.Names)
         {
             await cluster.StopAsync(name);
@@ -96,11 +102,20 @@ public sealed class NodeHostTests
         foreach (InitialMember member in moved)
         {
             await cluster.StartAsync(
-                cluster.SettingsOf(member.Name) with { PeerListen = member.PeerAddress, PeerAdvertise = member.PeerAddress, InitialMembers = [.. moved] });
+                cluster.SettingsOf(member.Name) with
+                {
+                    PeerListen = member.PeerAddress,
+                    PeerAdvertise = member.PeerAddress,
+                    InitialMembers = [.. moved],
+                }
+            );
         }
 
         await Eventually.HoldsAsync("the list has the new addresses", () =>
-            cluster["n1"].Members!.Voters.Select(member => member.PeerAddress).SequenceEqual(moved.Select(member => member.PeerAddress)));
+            cluster["n1"]
+                .Members!.Voters.Select(member => member.PeerAddress)
+                .SequenceEqual(moved.Select(member => member.PeerAddress))
+        );
         Assert.All(cluster.Names, name => Assert.Empty(cluster[name].DuplicatePeers));
     }
 
@@ -123,9 +138,16 @@ public sealed class NodeHostTests
         await cluster.StartAsync("n2");
         cluster.AwaitLeader();
         string address = $"127.0.0.1:{Ports.Next()}";
-        ServerSettings settings = cluster.SettingsOf("n2") with { DataPath = cluster.PathOf("clone"), PeerListen = address, PeerAdvertise = address };
+        ServerSettings settings = cluster.SettingsOf("n2") with
+        {
+            DataPath = cluster.PathOf("clone"),
+            PeerListen = address,
+            PeerAdvertise = address,
+        };
         Exception? failure = null;
-        await using (NodeHost clone = new(settings, NullLoggerFactory.Instance, fatal => Volatile.Write(ref failure, fatal)))
+        await using (
+            NodeHost clone = new(settings, NullLoggerFactory.Instance, fatal => Volatile.Write(ref failure, fatal))
+        )
         {
             await clone.StartAsync();
             await Eventually.HoldsAsync("the clone exits", () => Volatile.Read(ref failure) is not null);
@@ -169,7 +191,8 @@ public sealed class NodeHostTests
 
         Eventually.True(
             () => cluster["n1"].PhaseDetail.StartsWith($"waiting to meet n3 ({cluster.PeerAddressOf("n3")}"),
-            $"n1 names n3; it says: {cluster["n1"].PhaseDetail}");
+            $"n1 names n3; it says: {cluster["n1"].PhaseDetail}"
+        );
         Assert.Equal(NodePhase.Forming, cluster["n1"].Phase);
         Assert.Null(cluster["n1"].Replica);
         Assert.Null(cluster["n1"].Members);
@@ -183,12 +206,19 @@ public sealed class NodeHostTests
         ServerSettings settings = cluster.SettingsOf("n2");
         await cluster.StartAsync("n1");
         await cluster.StartAsync("n3");
-        await cluster.StartAsync(settings with { InitialMembers = [.. settings.InitialMembers, new InitialMember("n4", "127.0.0.1:1")] });
+        await cluster.StartAsync(
+            settings with
+            {
+                InitialMembers = [.. settings.InitialMembers, new InitialMember("n4", "127.0.0.1:1")],
+            }
+        );
 
         Eventually.True(
-            () => cluster["n1"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list")
+            () =>
+                cluster["n1"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list")
                 && cluster["n2"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list"),
-            "both say in what the lists differ");
+            "both say in what the lists differ"
+        );
         Assert.Equal(NodePhase.Forming, cluster["n3"].Phase);
     }
 
@@ -219,7 +249,11 @@ public sealed class NodeHostTests
         cluster.AwaitLeader();
         await cluster.StopAsync("n1");
 
-        ServerSettings settings = cluster.SettingsOf("n1") with { Name = "other", InitialMembers = [new InitialMember("other", cluster.PeerAddressOf("n1"))] };
+        ServerSettings settings = cluster.SettingsOf("n1") with
+        {
+            Name = "other",
+            InitialMembers = [new InitialMember("other", cluster.PeerAddressOf("n1"))],
+        };
         DataDirectoryException e = await Assert.ThrowsAsync<DataDirectoryException>(() => cluster.StartAsync(settings));
 
         Assert.Equal(3, NodeFailure.From(e).ExitCode);
@@ -232,8 +266,14 @@ public sealed class NodeHostTests
         await using HostCluster cluster = new(nodes: 1);
         await cluster.StartAsync("n1");
         cluster.AwaitLeader();
-        await using NodeHost second = new(cluster.SettingsOf("n1") with { PeerListen = "127.0.0.1:0" },
-            Microsoft.Extensions.Logging.Abstractions.NullLoggerFactory.Instance, _ => { });
+        await using NodeHost second = new(
+            cluster.SettingsOf("n1") with
+            {
+                PeerListen = "127.0.0.1:0",
+            },
+            Microsoft.Extensions.Logging.Abstractions.NullLoggerFactory.Instance,
+            _ => { }
+        );
 
         await Assert.ThrowsAsync<DataDirectoryException>(() => second.StartAsync());
 
@@ -266,7 +306,12 @@ public sealed class NodeHostTests
         await cluster.StopAsync("n1");
 
         ServerSettings settings = cluster.SettingsOf("n1");
-        await cluster.StartAsync(settings with { InitialMembers = [.. settings.InitialMembers, new InitialMember("n2", "127.0.0.1:1")] });
+        await cluster.StartAsync(
+            settings with
+            {
+                InitialMembers = [.. settings.InitialMembers, new InitialMember("n2", "127.0.0.1:1")],
+            }
+        );
         cluster.AwaitLeader();
 
         Assert.Equal(["n1"], cluster["n1"].Members!.Voters.Select(member => member.Name));
@@ -282,7 +327,11 @@ public sealed class NodeHostTests
         await cluster.StartAsync("n1");
         cluster.AwaitLeader();
         await cluster.StopAsync("n1");
-        ServerSettings settings = cluster.SettingsOf("n1") with { InitialMembers = [new InitialMember("n1", "127.0.0.1:1")], AreInitialMembersGiven = isGiven };
+        ServerSettings settings = cluster.SettingsOf("n1") with
+        {
+            InitialMembers = [new InitialMember("n1", "127.0.0.1:1")],
+            AreInitialMembersGiven = isGiven,
+        };
         using LineLogger log = new();
 
         await using NodeHost host = new(settings, log, _ => { });
@@ -329,7 +378,10 @@ public sealed class NodeHostTests
         await cluster.StopAsync("n1");
 
         Assert.Equal(NodePhase.Stopping, host.Phase);
-        Node.WriteOutcome outcome = await replica.WriteAsync(Kv.Commands.PutCommand.Encode("k"u8, "v"u8), Node.NodeClock.SystemMs + 100);
+        Node.WriteOutcome outcome = await replica.WriteAsync(
+            Kv.Commands.PutCommand.Encode("k"u8, "v"u8),
+            Node.NodeClock.SystemMs + 100
+        );
         Assert.Equal(Node.WriteCertainty.NotApplied, outcome.Certainty);
         Assert.Equal(0, host.PeerCounters.ConnectionsOpen);
     }

@@ -76,8 +76,7 @@ public sealed class ProcessTuningTests
     }
 
     // Field 41, "policy" (man 5 proc).
-    private static int Policy()
-        => int.Parse(File.ReadAllText("/proc/thread-self/stat").Split(')')[^1].Split(' ')[39]);
+    private static int Policy() => int.Parse(File.ReadAllText("/proc/thread-self/stat").Split(')')[^1].Split(' ')[39]);
 
     private static void Sample(ProcessTuning tuning, int clients)
     {

@@ -26,7 +26,10 @@ public sealed class ProgramTests : IDisposable
         (int exitCode, string errors) = await RunAsync("--data", Data, "--heartbeat-interval", "soon");
 
         Assert.Equal(2, exitCode);
-        Assert.Equal("raftstore: --heartbeat-interval 'soon' is not a duration: write a whole number with ms, s, m or h, such as 100ms.", errors.TrimEnd());
+        Assert.Equal(
+            "raftstore: --heartbeat-interval 'soon' is not a duration: write a whole number with ms, s, m or h, such as 100ms.",
+            errors.TrimEnd()
+        );
         Assert.False(Directory.Exists(Data));
     }
 
@@ -38,7 +41,10 @@ public sealed class ProgramTests : IDisposable
     {
         (int exitCode, string errors) = await RunAsync("--data", Data, flag, "x");
 
-        Assert.Equal((2, $"raftstore: '{flag}' is not a setting. raftstore --help lists them."), (exitCode, errors.TrimEnd()));
+        Assert.Equal(
+            (2, $"raftstore: '{flag}' is not a setting. raftstore --help lists them."),
+            (exitCode, errors.TrimEnd())
+        );
     }
 
     [Fact]
@@ -47,7 +53,14 @@ public sealed class ProgramTests : IDisposable
         using TcpListener taken = Ports.Listen();
         int port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
-        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", $"http://127.0.0.1:{port}", "--peer-listen", "127.0.0.1:0");
+        (int exitCode, string errors) = await RunAsync(
+            "--data",
+            Data,
+            "--listen",
+            $"http://127.0.0.1:{port}",
+            "--peer-listen",
+            "127.0.0.1:0"
+        );
 
         Assert.Equal(2, exitCode);
         Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')));
@@ -59,7 +72,14 @@ public sealed class ProgramTests : IDisposable
     {
         using TcpListener taken = Ports.Listen();
 
-        ProgramResult ran = await RunToEndAsync("--data", Data, "--listen", $"http://{taken.LocalEndpoint}", "--log-format", "json");
+        ProgramResult ran = await RunToEndAsync(
+            "--data",
+            Data,
+            "--listen",
+            $"http://{taken.LocalEndpoint}",
+            "--log-format",
+            "json"
+        );
 
         Assert.Equal(2, ran.Code);
         JsonNode[] lines = [.. ran.Printed.TrimEnd().Split('\n').Select(line => JsonNode.Parse(line)!)];
@@ -72,7 +92,15 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_AddressOfAnotherMachine_WaitsUntilItIsStoppedAndLeavesNoData()
     {
-        using ServerProcess node = ServerProcess.Start(["--data", Data, "--listen", "http://192.0.2.1:7400", "--insecure", "--peer-listen", "127.0.0.1:0"]);
+        using ServerProcess node = ServerProcess.Start([
+            "--data",
+            Data,
+            "--listen",
+            "http://192.0.2.1:7400",
+            "--insecure",
+            "--peer-listen",
+            "127.0.0.1:0",
+        ]);
 
         await node.PrintsAsync("Waiting for the address 192.0.2.1 (--listen)");
         node.Terminate();
@@ -87,7 +115,14 @@ public sealed class ProgramTests : IDisposable
         using TcpListener taken = Ports.Listen();
         int port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
-        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", $"127.0.0.1:{port}");
+        (int exitCode, string errors) = await RunAsync(
+            "--data",
+            Data,
+            "--listen",
+            "http://127.0.0.1:0",
+            "--peer-listen",
+            $"127.0.0.1:{port}"
+        );
 
         Assert.Equal(2, exitCode);
         Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')));
@@ -99,7 +134,14 @@ public sealed class ProgramTests : IDisposable
         Directory.CreateDirectory(Data);
         await File.WriteAllTextAsync(Path.Combine(Data, "holiday.jpg"), "not ours");
 
-        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
+        (int exitCode, string errors) = await RunAsync(
+            "--data",
+            Data,
+            "--listen",
+            "http://127.0.0.1:0",
+            "--peer-listen",
+            "127.0.0.1:0"
+        );
 
         Assert.Equal(3, exitCode);
         Assert.Contains(Data, Assert.Single(errors.TrimEnd().Split('\n')));
@@ -111,7 +153,14 @@ public sealed class ProgramTests : IDisposable
     {
         using ServerProcess first = await StartReadyAsync();
 
-        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
+        (int exitCode, string errors) = await RunAsync(
+            "--data",
+            Data,
+            "--listen",
+            "http://127.0.0.1:0",
+            "--peer-listen",
+            "127.0.0.1:0"
+        );
 
         Assert.Equal(3, exitCode);
         Assert.Single(errors.TrimEnd().Split('\n'));
@@ -147,9 +196,13 @@ public sealed class ProgramTests : IDisposable
         using ServerProcess process = await StartReadyAsync($"DOTNET_GCHeapHardLimit={32 << 20:x}");
         using HttpClient client = new() { BaseAddress = new Uri($"http://127.0.0.1:{_port}") };
         using StringContent larger = new("""{"valueBytesMax":16777216}""", Encoding.UTF8, "application/json");
-        await Eventually.HoldsAsync("the limit is raised", async () => (await client.PatchAsync("/v1/cluster/settings", larger)).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the limit is raised", async () =>
+            (await client.PatchAsync("/v1/cluster/settings", larger)).IsSuccessStatusCode
+        );
 
-        await Assert.ThrowsAsync<HttpRequestException>(() => client.PutAsync("/v1/kv/k", new ByteArrayContent(new byte[16 << 20])));
+        await Assert.ThrowsAsync<HttpRequestException>(() =>
+            client.PutAsync("/v1/kv/k", new ByteArrayContent(new byte[16 << 20]))
+        );
 
         Assert.Equal(5, await process.ExitCodeAsync());
     }
@@ -167,7 +220,8 @@ public sealed class ProgramTests : IDisposable
         Assert.Equal(143, await process.ExitCodeAsync());
     }
 
-    private static Task<ProgramResult> RunToEndAsync(params string[] arguments) => ProgramResult.RunAsync("env", [.. Unset, .. Server, .. arguments]);
+    private static Task<ProgramResult> RunToEndAsync(params string[] arguments) =>
+        ProgramResult.RunAsync("env", [.. Unset, .. Server, .. arguments]);
 
     /// <summary>Runs the server until it refuses to start. No refusal prints a stack trace.</summary>
     private static async Task<(int ExitCode, string Errors)> RunAsync(params string[] arguments)
@@ -182,7 +236,11 @@ public sealed class ProgramTests : IDisposable
     {
         TcpClient client = new();
         await client.ConnectAsync(IPAddress.Loopback, _port);
-        await client.GetStream().WriteAsync("PUT /v1/kv/inflight HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n"u8.ToArray());
+        await client
+            .GetStream()
+            .WriteAsync(
+                "PUT /v1/kv/inflight HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n"u8.ToArray()
+            );
 
         // The interim response proves that the server has accepted the request and is reading its body.
         byte[] interim = new byte[25];
@@ -197,10 +255,23 @@ public sealed class ProgramTests : IDisposable
     private async Task<ServerProcess> StartReadyAsync(params string[] variables)
     {
         string address = $"http://127.0.0.1:{_port}";
-        ServerProcess process = ServerProcess.StartProgram(
-        [
-            "env", .. Unset, .. variables, .. Server, "--data", Data, "--listen", address, "--peer-listen", "127.0.0.1:0",
-            "--heartbeat-interval", "15ms", "--election-timeout-min", "150ms", "--max-memory", "1GiB",
+        ServerProcess process = ServerProcess.StartProgram([
+            "env",
+            .. Unset,
+            .. variables,
+            .. Server,
+            "--data",
+            Data,
+            "--listen",
+            address,
+            "--peer-listen",
+            "127.0.0.1:0",
+            "--heartbeat-interval",
+            "15ms",
+            "--election-timeout-min",
+            "150ms",
+            "--max-memory",
+            "1GiB",
         ]);
         using NodeClient client = new(address);
         await Eventually.HoldsAsync("the process is ready", client.IsReadyAsync, () => process.Output);

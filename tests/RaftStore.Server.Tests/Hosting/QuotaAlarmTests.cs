@@ -34,8 +34,14 @@ public sealed class QuotaAlarmTests
 
         alarm.Check(store.Current);
 
-        Assert.Equal(["nearly full", "has space again"], log.Lines.Select(line => line.Contains("nearly full")
-            ? "nearly full" : line.Contains("has space again") ? "has space again" : line));
+        Assert.Equal(
+            ["nearly full", "has space again"],
+            log.Lines.Select(line =>
+                line.Contains("nearly full") ? "nearly full"
+                : line.Contains("has space again") ? "has space again"
+                : line
+            )
+        );
     }
 
     [Fact]
@@ -66,7 +72,12 @@ public sealed class QuotaAlarmTests
 
         for (uint token = 1; token <= 1010; token++)
         {
-            Apply(store, new LoginCommand(new LoginSession(token, Account: 3, SecretRevision: 0, ExpiresMs: 1000), NowMs: 1).Encode().Span);
+            Apply(
+                store,
+                new LoginCommand(new LoginSession(token, Account: 3, SecretRevision: 0, ExpiresMs: 1000), NowMs: 1)
+                    .Encode()
+                    .Span
+            );
             alarm.Check(store.Current);
             Assert.Equal(token <= 1000, log.Lines.IsEmpty);
         }

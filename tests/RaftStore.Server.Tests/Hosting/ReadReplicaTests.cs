@@ -34,7 +34,10 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         (WatchReader watch, _) = await WatchReader.StartAsync(second, "prefix=k");
         using (watch)
         {
-            Assert.Equal(HttpStatusCode.OK, (await PostAsync(replicas[0], "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status);
+            Assert.Equal(
+                HttpStatusCode.OK,
+                (await PostAsync(replicas[0], "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status
+            );
             Assert.Single((await watch.ReadChangeAsync()).Changes);
         }
 
@@ -46,10 +49,22 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         Assert.Contains("read replica", (await PostAsync(Voter, "/v1/cluster/members/r1/promote", "")).Body);
         Assert.Contains("read replica", (await PostAsync(Voter, "/v3/cluster/member/promote", """{"ID":2}""")).Body);
         JsonNode listed = JsonNode.Parse((await PostAsync(Voter, "/v3/cluster/member/list", "{}")).Body)!;
-        Assert.Equal([false, true, true], listed["members"]!.AsArray().Select(member => (bool?)member!["isLearner"] == true));
+        Assert.Equal(
+            [false, true, true],
+            listed["members"]!.AsArray().Select(member => (bool?)member!["isLearner"] == true)
+        );
 
         // The replicas do not use up etcd's limit of one learner.
-        Assert.Equal(HttpStatusCode.OK, (await PostAsync(Voter, "/v3/cluster/member/add", """{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}""")).Status);
+        Assert.Equal(
+            HttpStatusCode.OK,
+            (
+                await PostAsync(
+                    Voter,
+                    "/v3/cluster/member/add",
+                    """{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}"""
+                )
+            ).Status
+        );
     }
 
     // Defect: it forwarded writes, which were applied but reported as unknown.
@@ -61,7 +76,10 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         RaftStoreServer replica = await ReadyAsync(await StartAsync("r", new(), memoryBytes: 192 << 20));
 
         await Eventually.HoldsAsync("the replica advises it", async () =>
-            (await _client.GetStringAsync(new Uri(replica.ClientUrls[0], "/v1/status"))).Contains("as much --max-memory as the voters have"));
+            (await _client.GetStringAsync(new Uri(replica.ClientUrls[0], "/v1/status"))).Contains(
+                "as much --max-memory as the voters have"
+            )
+        );
     }
 
     [Fact]
@@ -72,7 +90,10 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         RaftStoreServer small = await ReadyAsync(await StartAsync("r", disk, memoryBytes: 128 << 20));
         for (int i = 0; i < 45; i++)
         {
-            using HttpResponseMessage put = await _client.PutAsync(new Uri(Voter.ClientUrls[0], $"/v1/kv/{i}"), new ByteArrayContent(new byte[1 << 20]));
+            using HttpResponseMessage put = await _client.PutAsync(
+                new Uri(Voter.ClientUrls[0], $"/v1/kv/{i}"),
+                new ByteArrayContent(new byte[1 << 20])
+            );
             Assert.Equal(HttpStatusCode.OK, put.StatusCode);
         }
 
@@ -81,13 +102,18 @@ public sealed class ReadReplicaTests : IAsyncDisposable
             using HttpResponseMessage probe = await _client.GetAsync(new Uri(small.ClientUrls[0], "/readyz"));
             return (await probe.Content.ReadAsStringAsync()).Contains("--max-memory");
         });
-        Assert.Equal(HttpStatusCode.ServiceUnavailable, (await PostAsync(small, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status);
+        Assert.Equal(
+            HttpStatusCode.ServiceUnavailable,
+            (await PostAsync(small, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status
+        );
         Assert.Contains("not-applied", (await PostAsync(small, "/v1/leases", """{"ttl":"1h"}""")).Body);
         Assert.Contains("--max-memory", (await PostAsync(small, "/v1/cluster/members/r/promote", "")).Body);
 
         await small.StopAsync();
         RaftStoreServer large = await ReadyAsync(await StartAsync("r", disk));
-        string counted = (await PostAsync(large, "/v3/kv/range", """{"key":"AA==","range_end":"AA==","count_only":true}""")).Body;
+        string counted = (
+            await PostAsync(large, "/v3/kv/range", """{"key":"AA==","range_end":"AA==","count_only":true}""")
+        ).Body;
         Assert.Equal("45", (string?)JsonNode.Parse(counted)!["count"]);
     }
 
@@ -118,7 +144,9 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         Assert.Equal("4", await ReplicaIdsAsync());
 
         await Voter.StopAsync();
-        DataDirectoryException refused = await Assert.ThrowsAsync<DataDirectoryException>(() => StartAsync("n1", _voterDisk));
+        DataDirectoryException refused = await Assert.ThrowsAsync<DataDirectoryException>(() =>
+            StartAsync("n1", _voterDisk)
+        );
         Assert.Contains("did not join as a read replica", refused.Message);
     }
 
@@ -129,10 +157,16 @@ public sealed class ReadReplicaTests : IAsyncDisposable
     public async Task ReadReplica_RestartedWithoutALeader_ServesStaleReadsUnlessThereAreAccounts(bool hasAccount)
     {
         await StartVoterAsync();
-        Assert.Equal(HttpStatusCode.OK, (await PostAsync(Voter, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status);
+        Assert.Equal(
+            HttpStatusCode.OK,
+            (await PostAsync(Voter, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status
+        );
         if (hasAccount)
         {
-            Assert.Equal(HttpStatusCode.OK, (await PostAsync(Voter, "/v3/auth/user/add", """{"name":"u","options":{"no_password":true}}""")).Status);
+            Assert.Equal(
+                HttpStatusCode.OK,
+                (await PostAsync(Voter, "/v3/auth/user/add", """{"name":"u","options":{"no_password":true}}""")).Status
+            );
         }
 
         MemoryFileSystem disk = new();
@@ -142,7 +176,9 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         RaftStoreServer alone = await StartAsync("r", disk);
 
         await Eventually.HoldsAsync("it finds no leader", () => alone.Services.GetRequiredService<NodeHost>().IsCutOff);
-        using HttpResponseMessage read = await _client.GetAsync(new Uri(alone.ClientUrls[0], "/v1/kv/k?consistency=stale"));
+        using HttpResponseMessage read = await _client.GetAsync(
+            new Uri(alone.ClientUrls[0], "/v1/kv/k?consistency=stale")
+        );
         Assert.Equal(hasAccount ? HttpStatusCode.ServiceUnavailable : HttpStatusCode.OK, read.StatusCode);
     }
 
@@ -154,36 +190,58 @@ public sealed class ReadReplicaTests : IAsyncDisposable
 
     private async Task StartVoterAsync()
     {
-        _servers.Add(await RaftStoreServer.StartAsync(new()
-        {
-            DataDirectory = "/data",
-            FileSystem = _voterDisk,
-            PeerListenAddress = $"127.0.0.1:{Ports.Next()}",
-            MaxMemoryBytes = 256 << 20,
-        }));
+        _servers.Add(
+            await RaftStoreServer.StartAsync(
+                new()
+                {
+                    DataDirectory = "/data",
+                    FileSystem = _voterDisk,
+                    PeerListenAddress = $"127.0.0.1:{Ports.Next()}",
+                    MaxMemoryBytes = 256 << 20,
+                }
+            )
+        );
         await ReadyAsync(Voter);
     }
 
     private async Task<RaftStoreServer> StartAsync(
-        string name, MemoryFileSystem disk, bool isReadReplica = true, bool leaves = false, long memoryBytes = 256 << 20)
+        string name,
+        MemoryFileSystem disk,
+        bool isReadReplica = true,
+        bool leaves = false,
+        long memoryBytes = 256 << 20
+    )
     {
-        _servers.Add(await RaftStoreServer.StartAsync(new()
-        {
-            DataDirectory = "/data",
-            FileSystem = disk,
-            Name = name,
-            ListenUrl = $"http://127.0.0.1:{Ports.Next()}",
-            PeerListenAddress = $"127.0.0.1:{Ports.Next()}",
-            IsReadReplica = isReadReplica,
-            MaxMemoryBytes = memoryBytes,
-            Flags = { ["join"] = Voter.ClientUrls[0].GetLeftPart(UriPartial.Authority), ["leave-on-stop"] = leaves ? "true" : "false" },
-        }));
+        _servers.Add(
+            await RaftStoreServer.StartAsync(
+                new()
+                {
+                    DataDirectory = "/data",
+                    FileSystem = disk,
+                    Name = name,
+                    ListenUrl = $"http://127.0.0.1:{Ports.Next()}",
+                    PeerListenAddress = $"127.0.0.1:{Ports.Next()}",
+                    IsReadReplica = isReadReplica,
+                    MaxMemoryBytes = memoryBytes,
+                    Flags =
+                    {
+                        ["join"] = Voter.ClientUrls[0].GetLeftPart(UriPartial.Authority),
+                        ["leave-on-stop"] = leaves ? "true" : "false",
+                    },
+                }
+            )
+        );
         return _servers[^1];
     }
 
-    private async Task<string> ReplicaIdsAsync() => string.Join(' ',
-        (await _client.GetFromJsonAsync<JsonNode>(new Uri(Voter.ClientUrls[0], "/v1/cluster")))!["members"]!.AsArray()
-            .Where(member => (bool?)member!["readReplica"] == true).Select(member => member!["id"]));
+    private async Task<string> ReplicaIdsAsync() =>
+        string.Join(
+            ' ',
+            (await _client.GetFromJsonAsync<JsonNode>(new Uri(Voter.ClientUrls[0], "/v1/cluster")))!["members"]!
+                .AsArray()
+                .Where(member => (bool?)member!["readReplica"] == true)
+                .Select(member => member!["id"])
+        );
 
     private async Task<(HttpStatusCode Status, string Body)> PostAsync(RaftStoreServer server, string path, string json)
     {

@@ -14,7 +14,13 @@ public sealed class StartConditionsTests : IDisposable
 
     private string Fstab => _directory.PathOf("fstab");
 
-    private ServerSettings Settings => new() { DataPath = _directory.PathOf("a volume", "data"), Listen = ["http://127.0.0.1:1"], PeerListen = "127.0.0.1:2" };
+    private ServerSettings Settings =>
+        new()
+        {
+            DataPath = _directory.PathOf("a volume", "data"),
+            Listen = ["http://127.0.0.1:1"],
+            PeerListen = "127.0.0.1:2",
+        };
 
     public void Dispose() => _directory.Dispose();
 
@@ -23,7 +29,10 @@ public sealed class StartConditionsTests : IDisposable
     {
         Assert.Null(Find(Settings));
         Assert.Contains($"{Unassigned} (--listen)", Find(Settings with { Listen = [$"https://{Unassigned}:1"] }));
-        Assert.Contains($"{Unassigned} (--metrics-listen)", Find(Settings with { MetricsListen = [$"http://{Unassigned}:1"] }));
+        Assert.Contains(
+            $"{Unassigned} (--metrics-listen)",
+            Find(Settings with { MetricsListen = [$"http://{Unassigned}:1"] })
+        );
         Assert.Contains($"{Unassigned} (--peer-listen)", Find(Settings with { PeerListen = $"{Unassigned}:1" }));
     }
 
@@ -31,7 +40,10 @@ public sealed class StartConditionsTests : IDisposable
     public void Volume_InFstabButNotMounted_IsMissingUnlessTheDataIsThere()
     {
         string volume = _directory.PathOf("a volume");
-        File.WriteAllText(Fstab, $"# a comment\n\nproc /proc proc defaults\nLABEL=x\t{volume.Replace(" ", @"\040")}/ ext4 nofail 0 2\n");
+        File.WriteAllText(
+            Fstab,
+            $"# a comment\n\nproc /proc proc defaults\nLABEL=x\t{volume.Replace(" ", @"\040")}/ ext4 nofail 0 2\n"
+        );
         Assert.Contains($"the volume {volume} ", Find(Settings));
         Assert.Null(Find(Settings with { DataPath = volume + "2" }));
         Assert.Null(Find(Settings with { DataPath = "/proc/data" }));
@@ -47,7 +59,10 @@ public sealed class StartConditionsTests : IDisposable
         string mountPoint = Directory.CreateDirectory(_directory.PathOf("mnt")).FullName;
         Directory.CreateSymbolicLink(_directory.PathOf("a volume"), "mnt");
         Directory.CreateSymbolicLink(_directory.PathOf("mounted"), "/proc");
-        File.WriteAllText(Fstab, $"LABEL=x {mountPoint} ext4 nofail\nproc {_directory.PathOf("mounted")} proc defaults\n");
+        File.WriteAllText(
+            Fstab,
+            $"LABEL=x {mountPoint} ext4 nofail\nproc {_directory.PathOf("mounted")} proc defaults\n"
+        );
 
         Assert.Contains($"the volume {mountPoint} ", Find(Settings));
         Assert.Null(Find(Settings with { DataPath = "/proc/data" }));
@@ -95,8 +110,18 @@ public sealed class StartConditionsTests : IDisposable
         string address = $"https://127.0.0.1:{Ports.Next()}";
         using NodeClient client = new(address, certificates.ClientOptions("root"));
         await File.WriteAllTextAsync(file, "");
-        using ServerProcess node = ServerProcess.Start(
-            ["--data", Settings.DataPath, "--listen", address, "--peer-listen", "127.0.0.1:0", "--tls-cert", file, "--tls-key", file]);
+        using ServerProcess node = ServerProcess.Start([
+            "--data",
+            Settings.DataPath,
+            "--listen",
+            address,
+            "--peer-listen",
+            "127.0.0.1:0",
+            "--tls-cert",
+            file,
+            "--tls-key",
+            file,
+        ]);
 
         await node.PrintsAsync($"Waiting for a usable certificate in {file}");
         Assert.False(Directory.Exists(Settings.DataPath));
@@ -109,7 +134,14 @@ public sealed class StartConditionsTests : IDisposable
     [Fact]
     public async Task Program_MountPointIsNotWritable_ExitsSoThatSystemdTriesAgain()
     {
-        using IRunningProgram node = Launchers.Any.Start(["--data", "/proc/raftstore", "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0"]);
+        using IRunningProgram node = Launchers.Any.Start([
+            "--data",
+            "/proc/raftstore",
+            "--listen",
+            "http://127.0.0.1:0",
+            "--peer-listen",
+            "127.0.0.1:0",
+        ]);
 
         Assert.Equal(4, await node.ExitCodeAsync());
         Assert.Contains("Mount its volume", node.Output);

@@ -10,14 +10,22 @@ public sealed class JsonBodyTests
 {
     // A moment is sent as text.
     [Fact]
-    public void Contracts_EveryRecord_HasASerializer() => Assert.All(
-        typeof(ApiJson).Assembly.GetExportedTypes().Where(type => !type.IsAbstract && type != typeof(ApiJson) && type != typeof(Moment)),
-        type => Assert.NotNull(ApiJson.Default.GetTypeInfo(type)));
+    public void Contracts_EveryRecord_HasASerializer() =>
+        Assert.All(
+            typeof(ApiJson)
+                .Assembly.GetExportedTypes()
+                .Where(type => !type.IsAbstract && type != typeof(ApiJson) && type != typeof(Moment)),
+            type => Assert.NotNull(ApiJson.Default.GetTypeInfo(type))
+        );
 
     [Fact]
-    public void ErrorTypes_EveryConstant_IsAnErrorOfTheServer() => Assert.All(
-        typeof(ErrorTypes).GetFields().Where(field => field.Name != nameof(ErrorTypes.Prefix)),
-        field => Assert.Contains((string)field.GetValue(null)!, ProblemAssert.Types.Select(type => ErrorTypes.Prefix + type.Name)));
+    public void ErrorTypes_EveryConstant_IsAnErrorOfTheServer() =>
+        Assert.All(typeof(ErrorTypes).GetFields().Where(field => field.Name != nameof(ErrorTypes.Prefix)), field =>
+            Assert.Contains(
+                (string)field.GetValue(null)!,
+                ProblemAssert.Types.Select(type => ErrorTypes.Prefix + type.Name)
+            )
+        );
 
     [Theory]
     [InlineData("null", "The body must be a JSON object.")]
@@ -46,7 +54,9 @@ public sealed class JsonBodyTests
     [InlineData("""{"key":"","access":"read"}""", false)]
     public void Role_Permission_IsShownAsGivenOrRefused(string permission, bool isValid)
     {
-        Assert.Null(JsonBody.Parse(Encoding.UTF8.GetBytes($$"""{"permissions":[{{permission}}]}"""), out PutRoleRequest body));
+        Assert.Null(
+            JsonBody.Parse(Encoding.UTF8.GetBytes($$"""{"permissions":[{{permission}}]}"""), out PutRoleRequest body)
+        );
 
         Assert.Equal(isValid, AuthJson.Validate(body, "r", out Kv.Auth.AuthRole role) is null);
         Assert.Equal(isValid ? [permission] : [], AuthJson.ToRoleInfo(role).Permissions.Select(Format));
@@ -62,7 +72,10 @@ public sealed class JsonBodyTests
     [Fact]
     public void Format_Token_ExpiresInUtcOrNever()
     {
-        Assert.Equal("""{"token":"t","expires":"1970-01-01T00:00:00Z"}""", Format(new NewTokenResponse("t", DateTimeOffset.UnixEpoch)));
+        Assert.Equal(
+            """{"token":"t","expires":"1970-01-01T00:00:00Z"}""",
+            Format(new NewTokenResponse("t", DateTimeOffset.UnixEpoch))
+        );
         Assert.Equal("""{"name":"ci","token":"t","expires":null}""", Format(new NewTokenResponse("t", Name: "ci")));
     }
 

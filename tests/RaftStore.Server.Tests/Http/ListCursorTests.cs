@@ -14,7 +14,9 @@ public sealed class ListCursorTests
         ulong digest = ListCursor.Digest(Range, reverse: false, keysOnly: false);
         byte[] key = [0, 255, 7];
 
-        Assert.Null(ListCursor.TryDecode(new ListCursor(long.MaxValue, digest, key).Encode(), digest, out ListCursor cursor));
+        Assert.Null(
+            ListCursor.TryDecode(new ListCursor(long.MaxValue, digest, key).Encode(), digest, out ListCursor cursor)
+        );
 
         Assert.Equal((long.MaxValue, digest), (cursor.Revision, cursor.QueryDigest));
         Assert.Equal(key, cursor.LastKey.ToArray());
@@ -50,7 +52,10 @@ public sealed class ListCursorTests
 
     [Fact]
     public void Cursor_OfAnotherQuery_IsRefused() =>
-        Assert.Contains("another query", ListCursor.TryDecode(new ListCursor(5, 7, "key"u8.ToArray()).Encode(), 8, out _)!.Detail);
+        Assert.Contains(
+            "another query",
+            ListCursor.TryDecode(new ListCursor(5, 7, "key"u8.ToArray()).Encode(), 8, out _)!.Detail
+        );
 
     [Fact]
     public void Digest_OfDifferentQueries_Differs()
@@ -68,7 +73,10 @@ public sealed class ListCursorTests
         ];
 
         Assert.Equal(digests.Length, digests.Distinct().Count());
-        Assert.Equal(digests[0], ListCursor.Digest(new KeyRange(new byte[] { 1, 2 }, new byte[] { 9 }), reverse: false, keysOnly: false));
+        Assert.Equal(
+            digests[0],
+            ListCursor.Digest(new KeyRange(new byte[] { 1, 2 }, new byte[] { 9 }), reverse: false, keysOnly: false)
+        );
     }
 
     [Fact]

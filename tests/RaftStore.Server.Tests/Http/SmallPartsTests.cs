@@ -21,13 +21,26 @@ public sealed class SmallPartsTests
     [InlineData("application/jsonx", false)]
     [InlineData("*/*", false)]
     [InlineData("", false)]
-    public void Accept_NamesTheType(string accept, bool expected) => Assert.Equal(expected, MediaTypes.Accepts(accept, MediaTypes.Json));
+    public void Accept_NamesTheType(string accept, bool expected) =>
+        Assert.Equal(expected, MediaTypes.Accepts(accept, MediaTypes.Json));
 
     [Fact]
     public async Task LongString_AnyLength_IsCorrectJson()
     {
         string text = string.Concat(
-            Enumerable.Range(0, 60_000).Select(number => (number % 5) switch { 0 => "€", 1 => "🙂", 2 => "\"", 3 => "\u0007", _ => "z" }));
+            Enumerable
+                .Range(0, 60_000)
+                .Select(number =>
+                    (number % 5) switch
+                    {
+                        0 => "€",
+                        1 => "🙂",
+                        2 => "\"",
+                        3 => "\u0007",
+                        _ => "z",
+                    }
+                )
+        );
         byte[] utf8 = Encoding.UTF8.GetBytes(text);
         foreach (int cut in new[] { 0, 1, 2, 3, 1023, 1024, 1025, 49_151, 49_152, 49_153, 100_000 })
         {
@@ -37,17 +50,24 @@ public sealed class SmallPartsTests
                 length--;
             }
 
-            Assert.Equal(Encoding.UTF8.GetString(utf8, 0, length),
-                JsonSerializer.Deserialize<string>(await WriteAsync(utf8.AsMemory(0, length), asUtf8: true)));
-            Assert.Equal(utf8.AsSpan(0, cut).ToArray(),
-                Convert.FromBase64String(JsonSerializer.Deserialize<string>(await WriteAsync(utf8.AsMemory(0, cut), asUtf8: false))!));
+            Assert.Equal(
+                Encoding.UTF8.GetString(utf8, 0, length),
+                JsonSerializer.Deserialize<string>(await WriteAsync(utf8.AsMemory(0, length), asUtf8: true))
+            );
+            Assert.Equal(
+                utf8.AsSpan(0, cut).ToArray(),
+                Convert.FromBase64String(
+                    JsonSerializer.Deserialize<string>(await WriteAsync(utf8.AsMemory(0, cut), asUtf8: false))!
+                )
+            );
         }
     }
 
     [Fact]
     public void Strings_AnyLength_FitTheServersBuffers()
     {
-        // A buffer of 4,096 bytes also holds the framing of a chunk. For more, the server would take another one of twice the size.
+        // A buffer of 4,096 bytes also holds the framing of a chunk. For more, the server would take another one of
+        // twice the size.
         const int MaxCapacity = 4096 - 12;
         AskedWriter writer = new();
 
@@ -65,7 +85,10 @@ public sealed class SmallPartsTests
         Assert.Null(EntityTags.TryParse("If-Match", headers.IfMatch, out EntityTag seven));
         Assert.Null(EntityTags.TryParse("If-None-Match", headers.IfNoneMatch, out EntityTag any));
         Assert.Equal((true, false, true, false), (seven.Matches(7), seven.Matches(0), any.Matches(7), any.Matches(0)));
-        Assert.Equal(ProblemType.InvalidCondition, EntityTags.TryParse("If-Match", new[] { "\"1\"", "\"2\"" }, out _)?.Type);
+        Assert.Equal(
+            ProblemType.InvalidCondition,
+            EntityTags.TryParse("If-Match", new[] { "\"1\"", "\"2\"" }, out _)?.Type
+        );
     }
 
     private static async Task<byte[]> WriteAsync(ReadOnlyMemory<byte> bytes, bool asUtf8)

@@ -22,7 +22,10 @@ public sealed class ClusterTimelineTests
     [Fact]
     public void MembersChanged_SeveralChangesAtOnce_ListsEach()
     {
-        Member[] n = [.. Enumerable.Range(1, 4).Select(id => new Member(new NodeId((uint)id), $"n{id}", $"host{id}:1", ""))];
+        Member[] n =
+        [
+            .. Enumerable.Range(1, 4).Select(id => new Member(new NodeId((uint)id), $"n{id}", $"host{id}:1", "")),
+        ];
 
         _timeline.MembersChanged(1, new Configuration([n[0], n[1]]), new Configuration([n[0], n[2]], [], [n[3]], N5));
 

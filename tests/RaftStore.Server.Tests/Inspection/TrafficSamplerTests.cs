@@ -82,7 +82,10 @@ public sealed class TrafficSamplerTests
 
     [Fact]
     public void SampledKey_LongKey_BecomesAPrefix() =>
-        Assert.Equal(new SampledKey(new string('k', 256), IsPrefix: true), SampledKey.Of(KeyRange.Only(Bytes(new string('k', 60_000)))));
+        Assert.Equal(
+            new SampledKey(new string('k', 256), IsPrefix: true),
+            SampledKey.Of(KeyRange.Only(Bytes(new string('k', 60_000))))
+        );
 
     private static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
 

@@ -185,15 +185,26 @@ public sealed class UsageTests
     [InlineData(null, "000000000000000B", "000000000000000b")]
     [InlineData("--cluster-id", "000000000000000b", "000000000000000a")]
     [InlineData(null, null, null)]
-    public async Task ClusterId_OptionOrEnvironment_IsInTheRequest(string? option, string? environment, string? expected)
+    public async Task ClusterId_OptionOrEnvironment_IsInTheRequest(
+        string? option,
+        string? environment,
+        string? expected
+    )
     {
         using var server = new ScriptedServer(Reply.Value("v", 5));
 
         await Shell.RunAsync(
-            ["get", "k", "--endpoints", server.Endpoint.ToString(), .. option is null ? (string[])[] : [option, "000000000000000a"]],
+            [
+                "get",
+                "k",
+                "--endpoints",
+                server.Endpoint.ToString(),
+                .. option is null ? (string[])[] : [option, "000000000000000a"],
+            ],
             [],
             isTerminal: false,
-            name => name == "KVCTL_CLUSTER_ID" ? environment : null);
+            name => name == "KVCTL_CLUSTER_ID" ? environment : null
+        );
 
         Assert.Equal(expected, server.Requests[0].Headers.GetValueOrDefault("RaftStore-Cluster"));
     }
@@ -202,7 +213,11 @@ public sealed class UsageTests
     [InlineData("1m", null, false)]
     [InlineData("soon", "--timeout=1m", false)]
     [InlineData("soon", null, true)]
-    public async Task Timeout_FromTheEnvironment_IsReadUnlessTheOptionIsGiven(string environment, string? option, bool isRefused)
+    public async Task Timeout_FromTheEnvironment_IsReadUnlessTheOptionIsGiven(
+        string environment,
+        string? option,
+        bool isRefused
+    )
     {
         using var server = new ScriptedServer(Reply.Value("v", 5));
 
@@ -210,7 +225,8 @@ public sealed class UsageTests
             ["get", "k", "--endpoints", server.Endpoint.ToString(), .. option is null ? (string[])[] : [option]],
             [],
             isTerminal: false,
-            name => name == "KVCTL_TIMEOUT" ? environment : null);
+            name => name == "KVCTL_TIMEOUT" ? environment : null
+        );
 
         Assert.Equal((isRefused, isRefused), (ran.Code != 0, ran.Error.Contains("KVCTL_TIMEOUT")));
     }
@@ -220,8 +236,9 @@ public sealed class UsageTests
     {
         using var server = new ScriptedServer(Reply.Value("v", 5));
 
-        Shell.Ran ran = await Shell.RunAsync(["get", "k"], [], isTerminal: false, name => name == "KVCTL_ENDPOINTS"
-            ? $" {server.Endpoint.Authority} , " : null);
+        Shell.Ran ran = await Shell.RunAsync(["get", "k"], [], isTerminal: false, name =>
+            name == "KVCTL_ENDPOINTS" ? $" {server.Endpoint.Authority} , " : null
+        );
 
         ran.AssertExit(0, "v");
     }
@@ -231,7 +248,12 @@ public sealed class UsageTests
     {
         using var server = new ScriptedServer(Reply.Value("v", 5));
 
-        Shell.Ran ran = await Shell.RunAsync(["--endpoints", server.Endpoint.ToString(), "get", "k"], [], isTerminal: false, Nowhere);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["--endpoints", server.Endpoint.ToString(), "get", "k"],
+            [],
+            isTerminal: false,
+            Nowhere
+        );
 
         Assert.Equal(0, ran.Code);
     }

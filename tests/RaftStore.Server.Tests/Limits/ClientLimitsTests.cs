@@ -33,7 +33,10 @@ public sealed class ClientLimitsTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("byte-rate-limit", "100KiB"));
         string token = await MakeTokenAsync(server, "big");
-        using HttpRequestMessage put = new(HttpMethod.Put, new Uri(server.BaseAddress, "/v1/kv/x")) { Content = new ByteArrayContent(new byte[900_000]) };
+        using HttpRequestMessage put = new(HttpMethod.Put, new Uri(server.BaseAddress, "/v1/kv/x"))
+        {
+            Content = new ByteArrayContent(new byte[900_000]),
+        };
         put.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
         using (HttpResponseMessage response = await server.Client.SendAsync(put))
         {
@@ -42,7 +45,9 @@ public sealed class ClientLimitsTests
 
         Assert.Equal(429, await GetAsync(server, "/v1/kv/x", token));
         Assert.Equal(404, await GetAsync(server, "/v1/kv/y", null));
-        await Eventually.HoldsAsync("the bytes are made up for", async () => await GetAsync(server, "/v1/kv/y", token) == 404);
+        await Eventually.HoldsAsync("the bytes are made up for", async () =>
+            await GetAsync(server, "/v1/kv/y", token) == 404
+        );
     }
 
     [Fact]
@@ -56,14 +61,18 @@ public sealed class ClientLimitsTests
             TcpClient client = new();
             await client.ConnectAsync(server.BaseAddress.Host, server.BaseAddress.Port);
             open.Add(client);
-            await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"));
+            await client
+                .GetStream()
+                .WriteAsync(Encoding.ASCII.GetBytes("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"));
             closed += await ReadAsync(client) ? 0 : 1;
         }
 
         // The server's own client has one, too.
         Assert.Equal(3, closed);
         open.ForEach(client => client.Dispose());
-        await Eventually.HoldsAsync("others can connect again", async () => await GetAsync(server, "/livez", null) == 200);
+        await Eventually.HoldsAsync("others can connect again", async () =>
+            await GetAsync(server, "/livez", null) == 200
+        );
     }
 
     [Fact]
@@ -79,9 +88,13 @@ public sealed class ClientLimitsTests
         }
 
         Assert.Equal(429, await GetAsync(server, "/v1/watch?key=x", null));
-        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 0 } });
+        await stream.RequestStream.WriteAsync(
+            new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 0 } }
+        );
         Assert.True((await stream.NextAsync()).Canceled);
-        await Eventually.HoldsAsync("the place is free again", async () => await GetAsync(server, "/v1/watch?key=x", null) == 200);
+        await Eventually.HoldsAsync("the place is free again", async () =>
+            await GetAsync(server, "/v1/watch?key=x", null) == 200
+        );
     }
 
     private static async Task<bool> ReadAsync(TcpClient client)
@@ -107,7 +120,10 @@ public sealed class ClientLimitsTests
     {
         using HttpRequestMessage request = new(HttpMethod.Get, new Uri(server.BaseAddress, target));
         request.Headers.Authorization = token is null ? null : new AuthenticationHeaderValue("Bearer", token);
-        using HttpResponseMessage response = await server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage response = await server.Client.SendAsync(
+            request,
+            HttpCompletionOption.ResponseHeadersRead
+        );
         return (int)response.StatusCode;
     }
 }

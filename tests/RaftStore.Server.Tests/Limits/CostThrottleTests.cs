@@ -15,7 +15,10 @@ public sealed class CostThrottleTests
 
     private const int Keys = 1000;
 
-    /// <summary>What one comparison of <see cref="Comparing"/> costs: ten for each key, and ten more for each KiB of the operand.</summary>
+    /// <summary>
+    /// What one comparison of <see cref="Comparing"/> costs: ten for each key, and ten more for each KiB of the
+    /// operand.
+    /// </summary>
     private const int CostPerCompare = Keys * 10 * (1 + OperandKiB);
 
     private const int OperandKiB = 9;
@@ -67,45 +70,60 @@ public sealed class CostThrottleTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public void Comparisons_FloodAFollower_AreAppliedAtTheRate(int callers) => SimulatedCluster.Run(nodes: 3, async cluster =>
-    {
-        const int Compares = 5, Calls = 24;
-        GrpcCaller etcd = cluster.Grpc(cluster.Nodes.First(node => node != cluster.Leader));
-        await FillAsync(etcd);
-        DateTimeOffset start = cluster.TimeOfDay;
-
-        await Task.WhenAll(Enumerable.Range(0, callers).Select(async _ =>
+    public void Comparisons_FloodAFollower_AreAppliedAtTheRate(int callers) =>
+        SimulatedCluster.Run(nodes: 3, async cluster =>
         {
-            for (int call = 0; call < Calls / callers; call++)
-            {
-                Assert.True((await etcd.CallAsync(EtcdMethods.Txn, Comparing(Compares))).Succeeded);
-            }
-        }));
+            const int Compares = 5,
+                Calls = 24;
+            GrpcCaller etcd = cluster.Grpc(cluster.Nodes.First(node => node != cluster.Leader));
+            await FillAsync(etcd);
+            DateTimeOffset start = cluster.TimeOfDay;
 
-        // The first second's worth does not wait, and those in flight at the end are paid for later.
-        double seconds = (double)Calls * Compares * CostPerCompare / CostPerSecond;
-        Assert.InRange((cluster.TimeOfDay - start).TotalSeconds, seconds - 2, seconds);
-    });
+            await Task.WhenAll(
+                Enumerable
+                    .Range(0, callers)
+                    .Select(async _ =>
+                    {
+                        for (int call = 0; call < Calls / callers; call++)
+                        {
+                            Assert.True((await etcd.CallAsync(EtcdMethods.Txn, Comparing(Compares))).Succeeded);
+                        }
+                    })
+            );
+
+            // The first second's worth does not wait, and those in flight at the end are paid for later.
+            double seconds = (double)Calls * Compares * CostPerCompare / CostPerSecond;
+            Assert.InRange((cluster.TimeOfDay - start).TotalSeconds, seconds - 2, seconds);
+        });
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Comparisons_AllSentBeforeAnyIsCharged_AreRefusedBeyondTheRate(bool disablesFairQueuing) =>
-        SimulatedCluster.Run(nodes: 1, flags => flags with { DisablesFairQueuing = disablesFairQueuing }, async cluster =>
-    {
-        GrpcCaller etcd = cluster.Grpc();
-        await FillAsync(etcd);
-        TxnRequest costly = Comparing(times: CostPerSecond / CostPerCompare);
+        SimulatedCluster.Run(
+            nodes: 1,
+            flags => flags with { DisablesFairQueuing = disablesFairQueuing },
+            async cluster =>
+            {
+                GrpcCaller etcd = cluster.Grpc();
+                await FillAsync(etcd);
+                TxnRequest costly = Comparing(times: CostPerSecond / CostPerCompare);
 
-        Exception?[] failures = await Task.WhenAll(Enumerable.Range(0, 12).Select(async _ =>
-            await Record.ExceptionAsync(() => etcd.CallAsync(EtcdMethods.Txn, costly))));
+                Exception?[] failures = await Task.WhenAll(
+                    Enumerable
+                        .Range(0, 12)
+                        .Select(async _ => await Record.ExceptionAsync(() => etcd.CallAsync(EtcdMethods.Txn, costly)))
+                );
 
-        Assert.Equal(disablesFairQueuing, failures.All(failure => failure is null));
-        Assert.All(failures.OfType<Exception>(), failure => Assert.Equal(StatusCode.ResourceExhausted, Assert.IsType<RpcException>(failure).StatusCode));
-        RangeResponse written = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("y") });
-        Assert.Equal(failures.Count(failure => failure is null), written.Kvs![0].Version);
-        Assert.All(cluster.Nodes[0].Host!.Fairness.Levels, level => Assert.Equal(0, level.Load.UsedSeats));
-    });
+                Assert.Equal(disablesFairQueuing, failures.All(failure => failure is null));
+                Assert.All(failures.OfType<Exception>(), failure =>
+                    Assert.Equal(StatusCode.ResourceExhausted, Assert.IsType<RpcException>(failure).StatusCode)
+                );
+                RangeResponse written = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("y") });
+                Assert.Equal(failures.Count(failure => failure is null), written.Kvs![0].Version);
+                Assert.All(cluster.Nodes[0].Host!.Fairness.Levels, level => Assert.Equal(0, level.Load.UsedSeats));
+            }
+        );
 
     private static RequestOp Put(string key) => new() { RequestPut = new() { Key = Bytes(key) } };
 
@@ -113,7 +131,10 @@ public sealed class CostThrottleTests
     {
         foreach (int[] keys in Enumerable.Range(0, Keys).Chunk(100))
         {
-            await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. keys.Select(key => Put($"k/{key}"))] });
+            await etcd.CallAsync(
+                EtcdMethods.Txn,
+                new TxnRequest { Success = [.. keys.Select(key => Put($"k/{key}"))] }
+            );
         }
     }
 

@@ -10,7 +10,10 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Tests.Limits;
 
-/// <summary>What each API does while a priority level has no free seat. The tests take the seats themselves, so nothing depends on real load.</summary>
+/// <summary>
+/// What each API does while a priority level has no free seat. The tests take the seats themselves, so nothing depends
+/// on real load.
+/// </summary>
 public sealed class FairQueuingTests
 {
     [Fact]
@@ -26,11 +29,17 @@ public sealed class FairQueuingTests
         await Task.WhenAll(http, gateway);
         release();
 
-        Assert.Contains("for the share of address 127.0.0.1 in the queue for writes", await ProblemAssert.IsAsync(ProblemType.RateLimited, await http));
+        Assert.Contains(
+            "for the share of address 127.0.0.1 in the queue for writes",
+            await ProblemAssert.IsAsync(ProblemType.RateLimited, await http)
+        );
         Assert.NotNull((await http).Headers.RetryAfter?.Delta);
         Assert.Equal(HttpStatusCode.TooManyRequests, (await gateway).StatusCode);
         Assert.NotNull((await gateway).Headers.RetryAfter?.Delta);
-        Assert.Equal((StatusCode.ResourceExhausted, "etcdserver: too many requests"), (grpc.StatusCode, grpc.Status.Detail));
+        Assert.Equal(
+            (StatusCode.ResourceExhausted, "etcdserver: too many requests"),
+            (grpc.StatusCode, grpc.Status.Detail)
+        );
         Assert.Matches("^[1-9][0-9]*000$", grpc.Trailers.GetValue("grpc-retry-pushback-ms"));
         Assert.Contains("queue for writes", grpc.Trailers.GetValue("raftstore-reason"));
         Assert.Equal(2, await etcd.PutAsync("first", "x"));
@@ -45,8 +54,14 @@ public sealed class FairQueuingTests
         string renew = $"/v1/leases/{(await granted.JsonAsync())["id"]}/keepalive";
         Action release = TakeAll(server, "writes") + TakeAll(server, "reads") + TakeAll(server, "scans");
         Task<HttpResponseMessage>[] waiting =
-            [server.Client.PutAsync("/v1/kv/x", Json("x")), server.Client.GetAsync("/v1/kv"), server.Client.GetAsync("/v1/kv?consistency=stale")];
-        await Eventually.HoldsAsync("all three requests are queued", () => Levels(server).Sum(level => level.Load.Waiting) == 3);
+        [
+            server.Client.PutAsync("/v1/kv/x", Json("x")),
+            server.Client.GetAsync("/v1/kv"),
+            server.Client.GetAsync("/v1/kv?consistency=stale"),
+        ];
+        await Eventually.HoldsAsync("all three requests are queued", () =>
+            Levels(server).Sum(level => level.Load.Waiting) == 3
+        );
 
         using HttpRequestMessage guarded = new(HttpMethod.Post, renew) { Headers = { { "Idempotency-Key", "once" } } };
         Assert.Equal(HttpStatusCode.OK, (await server.Client.SendAsync(guarded)).StatusCode);
@@ -54,12 +69,20 @@ public sealed class FairQueuingTests
 
         // The probe gives up after a second, so a busy machine may have to ask again. No seat is released meanwhile.
         await server.BecomesReadyAsync();
-        Assert.Equal(HttpStatusCode.OK, (await server.Client.PatchAsync("/v1/cluster/settings", Json("""{"historyAge":"1h"}"""))).StatusCode);
-        Assert.Contains("""{"client":"address 127.0.0.1","level":"writes","waiting":1}""", await server.Client.GetStringAsync("/v1/status"));
+        Assert.Equal(
+            HttpStatusCode.OK,
+            (await server.Client.PatchAsync("/v1/cluster/settings", Json("""{"historyAge":"1h"}"""))).StatusCode
+        );
+        Assert.Contains(
+            """{"client":"address 127.0.0.1","level":"writes","waiting":1}""",
+            await server.Client.GetStringAsync("/v1/status")
+        );
 
         release();
         Assert.All(await Task.WhenAll(waiting), response => Assert.Equal(HttpStatusCode.OK, response.StatusCode));
-        await Eventually.HoldsAsync("every seat is released", () => Levels(server).All(level => level.Load.UsedSeats == 0));
+        await Eventually.HoldsAsync("every seat is released", () =>
+            Levels(server).All(level => level.Load.UsedSeats == 0)
+        );
     }
 
     [Fact]
@@ -72,12 +95,16 @@ public sealed class FairQueuingTests
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
         await stream.CreateAsync(new() { Key = "x"u8.ToArray(), StartRevision = revision });
         Assert.True((await stream.NextAsync()).Created);
-        await Eventually.HoldsAsync("the watch is queued", () => server.HasMetricAsync("""raftstore_queue_waiting{level="scans"} 1"""));
+        await Eventually.HoldsAsync("the watch is queued", () =>
+            server.HasMetricAsync("""raftstore_queue_waiting{level="scans"} 1""")
+        );
 
         release();
 
         Assert.Single((await stream.NextAsync()).Events!);
-        await Eventually.HoldsAsync("every seat is released", () => Levels(server).All(level => level.Load.UsedSeats == 0));
+        await Eventually.HoldsAsync("every seat is released", () =>
+            Levels(server).All(level => level.Load.UsedSeats == 0)
+        );
     }
 
     [Theory]
@@ -105,7 +132,9 @@ public sealed class FairQueuingTests
         (keepsStream ? null : stream)?.Dispose();
         release();
 
-        await Eventually.HoldsAsync("the memory is released", () => keepsStream ? memory.UsedBytes < bothBytes : memory.UsedBytes == 0);
+        await Eventually.HoldsAsync("the memory is released", () =>
+            keepsStream ? memory.UsedBytes < bothBytes : memory.UsedBytes == 0
+        );
     }
 
     [Theory]
@@ -134,19 +163,21 @@ public sealed class FairQueuingTests
     [Fact]
     public async Task LongPut_BesideAConnectionThatFloods_StillGetsMemory()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"), ("max-memory", "128MiB"));
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("request-timeout", "10m"),
+            ("max-memory", "128MiB")
+        );
         using EtcdCaller greedy = new(server.BaseAddress, sharesOneConnection: true);
         using EtcdCaller modest = new(server.BaseAddress);
         PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
         Action release = TakeAll(server, "writes");
         List<Task> puts = [];
-        while (await IsQueuedAsync(greedy))
-        {
-        }
+        while (await IsQueuedAsync(greedy)) { }
 
         bool isQueued = await IsQueuedAsync(modest);
         release();
-        await Task.WhenAll(puts).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await Task.WhenAll(puts)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
         Assert.True(isQueued);
 
@@ -155,7 +186,9 @@ public sealed class FairQueuingTests
             int before = writes.Load.Waiting;
             Task put = caller.PutAsync("x", new string('x', 1_000_000));
             puts.Add(put);
-            await Eventually.HoldsAsync("the put is queued or refused", () => put.IsCompleted || writes.Load.Waiting > before);
+            await Eventually.HoldsAsync("the put is queued or refused", () =>
+                put.IsCompleted || writes.Load.Waiting > before
+            );
             return !put.IsCompleted;
         }
     }
@@ -163,18 +196,33 @@ public sealed class FairQueuingTests
     [Fact]
     public async Task CostlyWrites_WhileTheLogHangs_AreProposedOneAtATimeAndLetACheapOnePass()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"), ("enable-fault-injection", "true"));
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("request-timeout", "10m"),
+            ("enable-fault-injection", "true")
+        );
         using EtcdCaller greedy = new(server.BaseAddress);
         PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
         foreach (int[] keys in Enumerable.Range(0, 500).Chunk(100))
         {
-            RequestOp[] puts = [.. keys.Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}") } })];
+            RequestOp[] puts =
+            [
+                .. keys.Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}") } }),
+            ];
             await greedy.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
         }
 
         (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
-        Compare every = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l"), Result = CompareResult.Greater };
-        TxnRequest all = new() { Compare = [every, every, every], Success = [new() { RequestPut = new() { Key = EtcdCaller.Bytes("y") } }] };
+        Compare every = new()
+        {
+            Key = EtcdCaller.Bytes("k"),
+            RangeEnd = EtcdCaller.Bytes("l"),
+            Result = CompareResult.Greater,
+        };
+        TxnRequest all = new()
+        {
+            Compare = [every, every, every],
+            Success = [new() { RequestPut = new() { Key = EtcdCaller.Bytes("y") } }],
+        };
         Task first = greedy.CallAsync(EtcdMethods.Txn, all);
         await Eventually.HoldsAsync("the first transaction has all seats", () => writes.Load.UsedSeats == writes.Limit);
         Task second = greedy.CallAsync(EtcdMethods.Txn, all);
@@ -189,11 +237,21 @@ public sealed class FairQueuingTests
     [Fact]
     public async Task Revert_WhileTheLogHangs_HoldsSeatsForItsKeysAndBytes()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"), ("enable-fault-injection", "true"));
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("request-timeout", "10m"),
+            ("enable-fault-injection", "true")
+        );
         using EtcdCaller etcd = new(server.BaseAddress);
         PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
         RequestOp[] puts =
-            [.. Enumerable.Range(0, 10).Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}"), Value = new byte[4096] } })];
+        [
+            .. Enumerable
+                .Range(0, 10)
+                .Select(key => new RequestOp
+                {
+                    RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}"), Value = new byte[4096] },
+                }),
+        ];
         await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
         (await server.Client.DeleteAsync("/v1/kv?prefix=k/")).EnsureSuccessStatusCode();
         (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();

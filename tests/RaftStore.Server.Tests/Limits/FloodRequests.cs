@@ -33,16 +33,61 @@ internal static class FloodRequests
         ["/ui/{**file}"] = "/ui/vendor/uplot/uplot.js",
     };
 
-    /// <summary>The paths that are flooded with a plain GET, and otherwise with their <see cref="RouteExamples"/>.</summary>
+    /// <summary>
+    /// The paths that are flooded with a plain GET, and otherwise with their <see cref="RouteExamples"/>.
+    /// </summary>
     private static readonly string[] OtherPaths =
     [
-        "/v1/increment", "/v1/txn", "/v1/revision", "/v1/leases", "/v1/leases/{lease}/keepalive", "/v1/sessions", "/v1/locks", "/v1/locks/{**name}",
-        "/v1/compact", "/v1/revision/bump", "/v1/snapshot", "/v1/backups", "/v1/cluster/settings", "/v1/quotas", "/v1/cluster/members",
-        "/v1/cluster/members/{member}", "/v1/cluster/members/{member}/promote", "/v1/cluster/members/{member}/replace",
-        "/v1/cluster/transfer", "/v1/cluster/finalize", "/v1/cluster", "/v1/status", "/v1/events", "/v1/traffic", "/v1/auth", "/v1/auth/enable",
-        "/v1/auth/disable", "/v1/auth/login", "/v1/auth/users", "/v1/auth/users/{name}", "/v1/auth/roles", "/v1/auth/roles/{name}", "/v1/auth/tokens",
-        "/v1/auth/tokens/{name}", "/v1/faults", "/", "/openapi.json", "/ui", "/ui/proxy/{member}/{**path}", "/livez", "/readyz", "/metrics", "/version",
-        "/health", "/v1/auth/issuers", "/v1/auth/issuers/{name}", "/v1/auth/access", "/v1/auth/sign-on", "/v1/auth/sign-on/start", "/v1/auth/sign-on/finish",
+        "/v1/increment",
+        "/v1/txn",
+        "/v1/revision",
+        "/v1/leases",
+        "/v1/leases/{lease}/keepalive",
+        "/v1/sessions",
+        "/v1/locks",
+        "/v1/locks/{**name}",
+        "/v1/compact",
+        "/v1/revision/bump",
+        "/v1/snapshot",
+        "/v1/backups",
+        "/v1/cluster/settings",
+        "/v1/quotas",
+        "/v1/cluster/members",
+        "/v1/cluster/members/{member}",
+        "/v1/cluster/members/{member}/promote",
+        "/v1/cluster/members/{member}/replace",
+        "/v1/cluster/transfer",
+        "/v1/cluster/finalize",
+        "/v1/cluster",
+        "/v1/status",
+        "/v1/events",
+        "/v1/traffic",
+        "/v1/auth",
+        "/v1/auth/enable",
+        "/v1/auth/disable",
+        "/v1/auth/login",
+        "/v1/auth/users",
+        "/v1/auth/users/{name}",
+        "/v1/auth/roles",
+        "/v1/auth/roles/{name}",
+        "/v1/auth/tokens",
+        "/v1/auth/tokens/{name}",
+        "/v1/faults",
+        "/",
+        "/openapi.json",
+        "/ui",
+        "/ui/proxy/{member}/{**path}",
+        "/livez",
+        "/readyz",
+        "/metrics",
+        "/version",
+        "/health",
+        "/v1/auth/issuers",
+        "/v1/auth/issuers/{name}",
+        "/v1/auth/access",
+        "/v1/auth/sign-on",
+        "/v1/auth/sign-on/start",
+        "/v1/auth/sign-on/finish",
     ];
 
     /// <summary>The messages that make a call of etcd's API long, over gRPC and as JSON.</summary>
@@ -51,23 +96,70 @@ internal static class FloodRequests
         [EtcdMethods.Range] = Encode(AllKeys),
         [EtcdMethods.RangeStream] = Encode(AllKeys),
         [EtcdMethods.Txn] = Encode(new TxnRequest { Success = [new RequestOp { RequestRange = AllKeys }] }),
-        [EtcdMethods.Watch] = Encode(new WatchRequest { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd, StartRevision = 1 } }),
+        [EtcdMethods.Watch] = Encode(
+            new WatchRequest
+            {
+                CreateRequest = new()
+                {
+                    Key = AllKeys.Key,
+                    RangeEnd = AllKeys.RangeEnd,
+                    StartRevision = 1,
+                },
+            }
+        ),
         [EtcdMethods.Leader] = Encode(new LeaderRequest { Name = Bytes("t") }),
         [EtcdMethods.Observe] = Encode(new LeaderRequest { Name = Bytes("t") }),
         [EtcdMethods.LeaseKeepAlive] = Encode(new LeaseKeepAliveRequest { Id = Lease }),
         [EtcdMethods.LeaseTimeToLive] = Encode(new LeaseTimeToLiveRequest { Id = Lease, Keys = true }),
     };
 
-    /// <summary>The methods that are flooded with an empty message, or with their <see cref="RouteExamples"/> if they need a key.</summary>
+    /// <summary>
+    /// The methods that are flooded with an empty message, or with their <see cref="RouteExamples"/> if they need a
+    /// key.
+    /// </summary>
     private static readonly IMethod[] OtherCalls =
     [
-        EtcdMethods.Put, EtcdMethods.DeleteRange, EtcdMethods.Compact, EtcdMethods.Lock, EtcdMethods.Unlock, EtcdMethods.Campaign, EtcdMethods.Proclaim,
-        EtcdMethods.Resign, EtcdMethods.LeaseGrant, EtcdMethods.LeaseRevoke, EtcdMethods.LeaseLeases, EtcdMethods.MemberList, EtcdMethods.MemberAdd,
-        EtcdMethods.MemberRemove, EtcdMethods.MemberUpdate, EtcdMethods.MemberPromote, EtcdMethods.Status, EtcdMethods.Alarm, EtcdMethods.Defragment,
-        EtcdMethods.Hash, EtcdMethods.HashKv, EtcdMethods.Snapshot, EtcdMethods.MoveLeader, EtcdMethods.Downgrade, EtcdMethods.HealthCheck,
-        EtcdMethods.Authenticate, EtcdMethods.AuthStatus, EtcdMethods.AuthEnable, EtcdMethods.AuthDisable, EtcdMethods.UserAdd, EtcdMethods.UserGet,
-        EtcdMethods.UserList, EtcdMethods.UserDelete, EtcdMethods.UserChangePassword, EtcdMethods.UserGrantRole, EtcdMethods.UserRevokeRole,
-        EtcdMethods.RoleAdd, EtcdMethods.RoleGet, EtcdMethods.RoleList, EtcdMethods.RoleDelete, EtcdMethods.RoleGrantPermission,
+        EtcdMethods.Put,
+        EtcdMethods.DeleteRange,
+        EtcdMethods.Compact,
+        EtcdMethods.Lock,
+        EtcdMethods.Unlock,
+        EtcdMethods.Campaign,
+        EtcdMethods.Proclaim,
+        EtcdMethods.Resign,
+        EtcdMethods.LeaseGrant,
+        EtcdMethods.LeaseRevoke,
+        EtcdMethods.LeaseLeases,
+        EtcdMethods.MemberList,
+        EtcdMethods.MemberAdd,
+        EtcdMethods.MemberRemove,
+        EtcdMethods.MemberUpdate,
+        EtcdMethods.MemberPromote,
+        EtcdMethods.Status,
+        EtcdMethods.Alarm,
+        EtcdMethods.Defragment,
+        EtcdMethods.Hash,
+        EtcdMethods.HashKv,
+        EtcdMethods.Snapshot,
+        EtcdMethods.MoveLeader,
+        EtcdMethods.Downgrade,
+        EtcdMethods.HealthCheck,
+        EtcdMethods.Authenticate,
+        EtcdMethods.AuthStatus,
+        EtcdMethods.AuthEnable,
+        EtcdMethods.AuthDisable,
+        EtcdMethods.UserAdd,
+        EtcdMethods.UserGet,
+        EtcdMethods.UserList,
+        EtcdMethods.UserDelete,
+        EtcdMethods.UserChangePassword,
+        EtcdMethods.UserGrantRole,
+        EtcdMethods.UserRevokeRole,
+        EtcdMethods.RoleAdd,
+        EtcdMethods.RoleGet,
+        EtcdMethods.RoleList,
+        EtcdMethods.RoleDelete,
+        EtcdMethods.RoleGrantPermission,
         EtcdMethods.RoleRevokePermission,
     ];
 
@@ -93,12 +185,18 @@ internal static class FloodRequests
                 return RouteExamples.MakeGrpc(address, route.Path, message.Protobuf);
             }
 
-            return new HttpRequestMessage(HttpMethod.Post, new Uri(address, route.Path)) { Content = new StringContent(message.Json) };
+            return new HttpRequestMessage(HttpMethod.Post, new Uri(address, route.Path))
+            {
+                Content = new StringContent(message.Json),
+            };
         }
 
         if (method == "GET" && (LongGets.ContainsKey(route.Path) || !needsKey))
         {
-            return new HttpRequestMessage(HttpMethod.Get, new Uri(address, LongGets.GetValueOrDefault(route.Path, route.Path)));
+            return new HttpRequestMessage(
+                HttpMethod.Get,
+                new Uri(address, LongGets.GetValueOrDefault(route.Path, route.Path))
+            );
         }
 
         return RouteExamples.Make(address, route, method);
@@ -109,7 +207,10 @@ internal static class FloodRequests
     {
         ArrayBufferWriter<byte> json = new();
         EtcdJson.Write(json, request);
-        return new Message(EtcdMarshaller<T>.Encode(request, new ArrayBufferWriter<byte>()), Encoding.UTF8.GetString(json.WrittenSpan));
+        return new Message(
+            EtcdMarshaller<T>.Encode(request, new ArrayBufferWriter<byte>()),
+            Encoding.UTF8.GetString(json.WrittenSpan)
+        );
     }
 
     private sealed record Message(byte[] Protobuf, string Json);

@@ -16,20 +16,34 @@ public sealed class LeaseBatcherTests
     public async Task Requests_DuringABatch_ShareTheNextOne()
     {
         Task<long>[] requests = [.. Enumerable.Range(1, 4).Select(id => _batcher.AddAsync(id, connection: id))];
-        Assert.Equal([[1]], _batches);
+        Assert.Equal(
+            [
+                [1],
+            ],
+            _batches
+        );
 
         _firstBatchEnds.SetResult();
 
         long[] results = await Task.WhenAll(requests);
         Assert.Equal([1, 2, 3, 4], results);
-        Assert.Equal([[1], [2, 3, 4]], _batches);
+        Assert.Equal(
+            [
+                [1],
+                [2, 3, 4],
+            ],
+            _batches
+        );
     }
 
     [Fact]
     public async Task Request_BehindAFloodOfAnotherConnection_IsInTheNextBatch()
     {
         const long modest = -1;
-        List<Task<long>> requests = [.. Enumerable.Range(1, 3 * RenewLeasesCommand.MaxCount).Select(id => _batcher.AddAsync(id, connection: 1))];
+        List<Task<long>> requests =
+        [
+            .. Enumerable.Range(1, 3 * RenewLeasesCommand.MaxCount).Select(id => _batcher.AddAsync(id, connection: 1)),
+        ];
         requests.Add(_batcher.AddAsync(modest, connection: 2));
 
         _firstBatchEnds.SetResult();

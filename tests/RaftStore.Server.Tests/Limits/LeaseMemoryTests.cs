@@ -20,7 +20,11 @@ public sealed class LeaseMemoryTests
         using EtcdCaller etcd = new(server.BaseAddress);
         await AttachAsync(etcd, keys: 20, keyBytes: 4000);
 
-        await OnlyLongListNeedsMemoryAsync(server, $"/v1/leases/{Lease}?keys=true", $"/v1/leases/{Lease}?keys=true&limit=1");
+        await OnlyLongListNeedsMemoryAsync(
+            server,
+            $"/v1/leases/{Lease}?keys=true",
+            $"/v1/leases/{Lease}?keys=true&limit=1"
+        );
     }
 
     [Fact]
@@ -47,7 +51,10 @@ public sealed class LeaseMemoryTests
         LeaseTimeToLiveRequest request = new() { Id = Lease, Keys = true };
         List<MemoryLimiter.Permit> all = TakeAllMemory(server);
 
-        Assert.Equal(StatusCode.ResourceExhausted, (await etcd.RefusalAsync(EtcdMethods.LeaseTimeToLive, request)).Code);
+        Assert.Equal(
+            StatusCode.ResourceExhausted,
+            (await etcd.RefusalAsync(EtcdMethods.LeaseTimeToLive, request)).Code
+        );
 
         all.ForEach(permit => permit.Dispose());
         Assert.Equal(120, (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, request)).Keys!.Count);

@@ -28,16 +28,38 @@ public sealed class MemoryBudgetTests
     [InlineData(8192, 280, 20, true, true)]
     [InlineData(8192, 300, 20, false, true)]
     [InlineData(288, 300, 190, false, true)]
-    public void Memory_IsLowOnlyIfTheQuotaDoesNotProtectIt(long quotaMiB, long storeMiB, long heapMiB, bool wasLow, bool isLow) => Assert.Equal(isLow,
-        MemoryMonitor.IsLow(new(512 << 20, Supervisors.Strict()), new KvLimits { QuotaBytes = quotaMiB << 20 }, storeMiB << 20, heapMiB << 20, wasLow));
+    public void Memory_IsLowOnlyIfTheQuotaDoesNotProtectIt(
+        long quotaMiB,
+        long storeMiB,
+        long heapMiB,
+        bool wasLow,
+        bool isLow
+    ) =>
+        Assert.Equal(
+            isLow,
+            MemoryMonitor.IsLow(
+                new(512 << 20, Supervisors.Strict()),
+                new KvLimits { QuotaBytes = quotaMiB << 20 },
+                storeMiB << 20,
+                heapMiB << 20,
+                wasLow
+            )
+        );
 
     // The budget of 384 MiB is the default in a container of 512 MiB.
     [Theory]
     [InlineData(400, 199, false)]
     [InlineData(400, 200, true)]
     [InlineData(432, 5000, false)]
-    public void Collection_AfterALongPause_RunsInTheBackgroundUnlessMemoryRunsOut(long residentMiB, long pauseMs, bool isInBackground) =>
-        Assert.Equal(isInBackground, MemoryMonitor.MayCollectInBackground(new(384 << 20, Supervisors.Strict()), residentMiB << 20, pauseMs));
+    public void Collection_AfterALongPause_RunsInTheBackgroundUnlessMemoryRunsOut(
+        long residentMiB,
+        long pauseMs,
+        bool isInBackground
+    ) =>
+        Assert.Equal(
+            isInBackground,
+            MemoryMonitor.MayCollectInBackground(new(384 << 20, Supervisors.Strict()), residentMiB << 20, pauseMs)
+        );
 
     [Fact]
     public void Shares_OfAnyTotalAndStore_AddUp()
@@ -50,8 +72,16 @@ public sealed class MemoryBudgetTests
                 MemoryShares shares = empty with { StoreBytes = empty.MaxStore * eighths / 8 };
                 MemoryShares raised = shares with { MaxValueBytes = HardLimits.MaxValueBytes };
 
-                Assert.InRange(shares.Parts.Sum(part => part.Bytes), 0, totalBytes + (totalBytes < 512 * MiB ? 9 * MiB : 0));
-                Assert.InRange(raised.Parts.Sum(part => part.Bytes), 0, totalBytes + (totalBytes < 4096 * MiB ? 44 * MiB : 0));
+                Assert.InRange(
+                    shares.Parts.Sum(part => part.Bytes),
+                    0,
+                    totalBytes + (totalBytes < 512 * MiB ? 9 * MiB : 0)
+                );
+                Assert.InRange(
+                    raised.Parts.Sum(part => part.Bytes),
+                    0,
+                    totalBytes + (totalBytes < 4096 * MiB ? 44 * MiB : 0)
+                );
                 Assert.All(shares.Parts, part => Assert.True(part.Bytes > 0 || part.Name == "store", part.Name));
                 Assert.InRange(shares.MaxPermit, 6L * new KvLimits().MaxValueBytes, shares.Shared);
                 Assert.InRange(raised.MaxPermit, 2L * HardLimits.MaxResultBytes, raised.Shared);
@@ -70,16 +100,23 @@ public sealed class MemoryBudgetTests
         MemoryBudget budget = new(totalMiB * MiB, Supervisors.Strict(new FakeTimeProvider()));
         MemoryShares shares = new(budget.TotalBytes, budget.MaxStoreBytes * storeEighths / 8);
         budget.ReportStore(shares.StoreBytes);
-        MemoryLimiter[] limiters = [budget.Requests, budget.Responses, budget.Watches, budget.SendBuffers, budget.Streams];
+        MemoryLimiter[] limiters =
+        [
+            budget.Requests,
+            budget.Responses,
+            budget.Watches,
+            budget.SendBuffers,
+            budget.Streams,
+        ];
         for (long bytes = budget.Requests.MaxPermitBytes; bytes > 64 << 10; bytes /= 2)
         {
-            while (Array.Exists(limiters, limiter => limiter.TryAcquire(new object(), bytes) is not null))
-            {
-            }
+            while (Array.Exists(limiters, limiter => limiter.TryAcquire(new object(), bytes) is not null)) { }
         }
 
         string[] others = ["program", "store", "log", "waiting writes", "watch backlog", "connections"];
-        long usedBytes = limiters.Sum(limiter => limiter.UsedBytes) + shares.Parts.Where(part => others.Contains(part.Name)).Sum(part => part.Bytes);
+        long usedBytes =
+            limiters.Sum(limiter => limiter.UsedBytes)
+            + shares.Parts.Where(part => others.Contains(part.Name)).Sum(part => part.Bytes);
         Assert.InRange(usedBytes, budget.TotalBytes / 64 * 63, budget.TotalBytes);
     }
 
@@ -89,9 +126,7 @@ public sealed class MemoryBudgetTests
         MemoryLimiter streams = new MemoryBudget(512 * MiB, Supervisors.Strict(new FakeTimeProvider())).Streams;
         for (int greedy = 0; greedy < 8; greedy++)
         {
-            while (streams.TryAcquire($"greedy {greedy}", 2 << 10) is not null)
-            {
-            }
+            while (streams.TryAcquire($"greedy {greedy}", 2 << 10) is not null) { }
         }
 
         Assert.All(Enumerable.Range(0, 4), _ => Assert.NotNull(streams.TryAcquire("modest", 14 << 10)));
@@ -118,8 +153,15 @@ public sealed class MemoryBudgetTests
         budget.Resized += () => connections.Resize((int)budget.MaxConnections, "--max-memory");
         budget.ReportStore(0);
         long responseBytes = budget.Responses.CapacityBytes;
-        DefaultConnectionContext[] open = [.. Enumerable.Range(0, connections.Limit).Select(_ => new DefaultConnectionContext())];
-        Assert.All(open, connection => Assert.NotNull(connections.TryAcquire(connection, connection == open[0] ? IPAddress.Any : IPAddress.Loopback)));
+        DefaultConnectionContext[] open =
+        [
+            .. Enumerable.Range(0, connections.Limit).Select(_ => new DefaultConnectionContext()),
+        ];
+        Assert.All(open, connection =>
+            Assert.NotNull(
+                connections.TryAcquire(connection, connection == open[0] ? IPAddress.Any : IPAddress.Loopback)
+            )
+        );
 
         budget.ReportStore(budget.QuotaBytes);
 
@@ -134,13 +176,20 @@ public sealed class MemoryBudgetTests
     {
         long[] totalsMiB = [128, 256, 512, 768, 1024, 4096];
         (MemoryShares Empty, MemoryShares Full)[] columns =
-            [.. totalsMiB.Select(total => new MemoryShares(total * MiB, 0)).Select(empty => (empty, empty with { StoreBytes = empty.Quota }))];
+        [
+            .. totalsMiB
+                .Select(total => new MemoryShares(total * MiB, 0))
+                .Select(empty => (empty, empty with { StoreBytes = empty.Quota })),
+        ];
         string[] rows =
         [
-            $"| `--max-memory` | {string.Join(" | ", totalsMiB)} |", "| --- |" + string.Concat(totalsMiB.Select(_ => " ---: |")),
-            .. columns[0].Empty.Parts.Select((part, index) => Row(part.Name, shares => shares.Parts[index].Bytes / (double)MiB)),
+            $"| `--max-memory` | {string.Join(" | ", totalsMiB)} |",
+            "| --- |" + string.Concat(totalsMiB.Select(_ => " ---: |")),
+            .. columns[0]
+                .Empty.Parts.Select((part, index) => Row(part.Name, shares => shares.Parts[index].Bytes / (double)MiB)),
             Row("**sum**", shares => shares.Parts.Sum(part => part.Bytes) / (double)MiB),
-            Row("largest permit", shares => shares.MaxPermit / (double)MiB), Row("number of connections", shares => shares.MaxConnections),
+            Row("largest permit", shares => shares.MaxPermit / (double)MiB),
+            Row("number of connections", shares => shares.MaxConnections),
             Row("the same with TLS", shares => shares.MaxTlsConnections),
         ];
         string path = Path.Combine(Repository.Root, "docs", "reference", "limits.md");
@@ -154,8 +203,15 @@ public sealed class MemoryBudgetTests
 
         Assert.Equal(expected, File.ReadAllText(path));
 
-        string Row(string name, Func<MemoryShares, double> of) => $"| {name} | " + string.Join(" | ", columns.Select(
-            column => string.Join(" / ", new[] { of(column.Empty), of(column.Full) }.Select(Format).Distinct()))) + " |";
+        string Row(string name, Func<MemoryShares, double> of) =>
+            $"| {name} | "
+            + string.Join(
+                " | ",
+                columns.Select(column =>
+                    string.Join(" / ", new[] { of(column.Empty), of(column.Full) }.Select(Format).Distinct())
+                )
+            )
+            + " |";
 
         static string Format(double number) => number.ToString(number < 10 ? "0.#" : "0");
     }

@@ -14,7 +14,10 @@ public sealed class MemoryLimiterTests
     public MemoryLimiterTests()
     {
         MemoryPool shared = new() { CapacityBytes = 200 };
-        (_limiter, _bursting) = (new(Supervisors.Strict(_time), shared), new(Supervisors.Strict(_time), shared) { AllowsBursts = true });
+        (_limiter, _bursting) = (
+            new(Supervisors.Strict(_time), shared),
+            new(Supervisors.Strict(_time), shared) { AllowsBursts = true }
+        );
         _limiter.Resize(100, maxPermitBytes: 175);
         _bursting.Resize(100, maxPermitBytes: 175);
     }
@@ -74,9 +77,7 @@ public sealed class MemoryLimiterTests
     public void Burst_BeyondTheCapacity_BorrowsButLeavesRoomForItsResponseAndForOthers()
     {
         _limiter.Resize(0, maxPermitBytes: 175);
-        while (_bursting.TryAcquire("greedy", 2) is not null)
-        {
-        }
+        while (_bursting.TryAcquire("greedy", 2) is not null) { }
 
         Assert.InRange(_bursting.UsedBytes, 220, 226);
         Assert.NotNull(_limiter.TryAcquire("greedy", 20));
@@ -149,7 +150,9 @@ public sealed class MemoryLimiterTests
             _time.Advance(Long);
             Assert.Null(await waiting);
             Assert.Null(await _limiter.AcquireAsync("b", _limiter.MaxPermitBytes + 1, Long, default));
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await _limiter.AcquireAsync("b", 50, Long, new CancellationToken(true)));
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
+                await _limiter.AcquireAsync("b", 50, Long, new CancellationToken(true))
+            );
         }
 
         Assert.Equal(0, _limiter.UsedBytes);
@@ -157,9 +160,7 @@ public sealed class MemoryLimiterTests
 
     private void TakeAll(object owner)
     {
-        while (_limiter.TryAcquire(owner, 5) is not null)
-        {
-        }
+        while (_limiter.TryAcquire(owner, 5) is not null) { }
     }
 
     private Connection Holding(string client, long bytes)

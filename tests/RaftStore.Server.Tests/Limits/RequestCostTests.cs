@@ -10,7 +10,9 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Limits;
 
-/// <summary>The node lets a request visit 25 keys. It has ten keys under each of <c>t/a</c>, <c>t/b</c> and <c>t/c</c>.</summary>
+/// <summary>
+/// The node lets a request visit 25 keys. It has ten keys under each of <c>t/a</c>, <c>t/b</c> and <c>t/c</c>.
+/// </summary>
 public sealed class RequestCostTests : IAsyncLifetime
 {
     private const string Limit = "requestCostMax";
@@ -22,7 +24,12 @@ public sealed class RequestCostTests : IAsyncLifetime
     {
         _server = await TestServer.StartReadyAsync();
         _etcd = new EtcdCaller(_server.BaseAddress);
-        RequestOp[] puts = [.. Enumerable.Range(0, 30).Select(i => new RequestOp { RequestPut = new() { Key = Bytes($"t/{"abc"[i / 10]}{i}") } })];
+        RequestOp[] puts =
+        [
+            .. Enumerable
+                .Range(0, 30)
+                .Select(i => new RequestOp { RequestPut = new() { Key = Bytes($"t/{"abc"[i / 10]}{i}") } }),
+        ];
         await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
         await _server.SetAsync("requestCostMax", 25);
     }
@@ -36,13 +43,34 @@ public sealed class RequestCostTests : IAsyncLifetime
     [Fact]
     public async Task EtcdRequests_AboveTheLimit_AreRefusedAndChangeNothing()
     {
-        Compare compare = new() { Key = Bytes("t/a0"), RangeEnd = Bytes("t/a1"), Result = CompareResult.Greater };
-        RequestOp read = new() { RequestRange = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b") } };
-        RequestOp delete = new() { RequestDeleteRange = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b") } };
+        Compare compare = new()
+        {
+            Key = Bytes("t/a0"),
+            RangeEnd = Bytes("t/a1"),
+            Result = CompareResult.Greater,
+        };
+        RequestOp read = new()
+        {
+            RequestRange = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b") },
+        };
+        RequestOp delete = new()
+        {
+            RequestDeleteRange = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b") },
+        };
         TxnRequest[] costly =
         [
             new() { Compare = [compare, compare], Success = [delete] },
-            new() { Success = [delete, new() { RequestTxn = new() { Compare = [compare], Success = [read] } }] },
+            new()
+            {
+                Success =
+                [
+                    delete,
+                    new()
+                    {
+                        RequestTxn = new() { Compare = [compare], Success = [read] },
+                    },
+                ],
+            },
             new() { Success = [read, read, read] },
         ];
 
@@ -55,7 +83,11 @@ public sealed class RequestCostTests : IAsyncLifetime
         DeleteRangeRequest all = new() { Key = Bytes("t/"), RangeEnd = Bytes("t0") };
         Assert.Contains(Limit, (await _etcd.RefusalAsync(EtcdMethods.DeleteRange, all)).Message);
         Assert.Equal(30, (await _etcd.ListAsync("t/")).Count);
-        Assert.True((await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = [compare], Success = [delete] })).Succeeded);
+        Assert.True(
+            (
+                await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = [compare], Success = [delete] })
+            ).Succeeded
+        );
         Assert.Equal(20, (await _etcd.CallAsync(EtcdMethods.DeleteRange, all)).Deleted);
     }
 
@@ -76,7 +108,9 @@ public sealed class RequestCostTests : IAsyncLifetime
         using ChangeOutcome whole = await store.TransactAsync(call, transaction);
 
         Assert.Equal(40, whole.Result.Parts.Count);
-        await Assert.ThrowsAsync<OperationCanceledException>(() => store.TransactAsync(call with { Aborted = new(canceled: true) }, transaction).AsTask());
+        await Assert.ThrowsAsync<OperationCanceledException>(() =>
+            store.TransactAsync(call with { Aborted = new(canceled: true) }, transaction).AsTask()
+        );
     }
 
     [Theory]
@@ -88,8 +122,12 @@ public sealed class RequestCostTests : IAsyncLifetime
         using HttpResponseMessage refused = await _server.Client.PostAsync("/v1/txn", Json(body));
         Assert.Contains(Limit, await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, refused));
 
-        (await _server.Client.PutAsync("/v1/auth/users/root", Json("""{"password":"his","roles":["root"]}"""))).EnsureSuccessStatusCode();
-        (await _server.Client.PutAsync("/v1/auth/users/ada", Json("""{"password":"hers","roles":[]}"""))).EnsureSuccessStatusCode();
+        (
+            await _server.Client.PutAsync("/v1/auth/users/root", Json("""{"password":"his","roles":["root"]}"""))
+        ).EnsureSuccessStatusCode();
+        (
+            await _server.Client.PutAsync("/v1/auth/users/ada", Json("""{"password":"hers","roles":[]}"""))
+        ).EnsureSuccessStatusCode();
         (await _server.Client.PostAsync("/v1/auth/enable", null)).EnsureSuccessStatusCode();
         _server.Client.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("ada:hers"u8));
 

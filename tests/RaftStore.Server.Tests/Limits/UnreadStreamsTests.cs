@@ -19,13 +19,17 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     private const int Keys = 10;
 
     /// <summary>No timeout ends a stream, so only the rules of memory do.</summary>
-    private readonly TestServer _server = TestServer.StartWith(web => web
-        .ConfigureKestrel(kestrel => kestrel.Limits.MinResponseDataRate = null)
-        .ConfigureServices(services => services.Configure<HostOptions>(host => host.ShutdownTimeout = Eventually.Deadline)));
+    private readonly TestServer _server = TestServer.StartWith(web =>
+        web.ConfigureKestrel(kestrel => kestrel.Limits.MinResponseDataRate = null)
+            .ConfigureServices(services =>
+                services.Configure<HostOptions>(host => host.ShutdownTimeout = Eventually.Deadline)
+            )
+    );
 
     private MemoryBudget Budget => _server.Service<MemoryBudget>();
 
-    private MemoryLimiter[] Limiters => [Budget.SendBuffers, Budget.Streams, Budget.Responses, Budget.Watches, Budget.Requests];
+    private MemoryLimiter[] Limiters =>
+        [Budget.SendBuffers, Budget.Streams, Budget.Responses, Budget.Watches, Budget.Requests];
 
     private long ChargedBytes => Limiters.Sum(limiter => limiter.UsedBytes);
 
@@ -38,7 +42,9 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         Budget.ReportStore(storeBytes: 0, Kv.KvLimits.Default.MaxValueBytes);
         using EtcdCaller etcd = new(_server.BaseAddress);
         await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = FloodRequests.Lease, Ttl = 3600 });
-        await Concurrently.RunAsync(Keys, key => etcd.PutAsync($"t/{key}", new string('v', ValueBytes), FloodRequests.Lease));
+        await Concurrently.RunAsync(Keys, key =>
+            etcd.PutAsync($"t/{key}", new string('v', ValueBytes), FloodRequests.Lease)
+        );
     }
 
     public async ValueTask DisposeAsync() => await _server.DisposeAsync();
@@ -154,7 +160,10 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
 
         await Eventually.HoldsAsync("the streams are charged", async () =>
         {
-            await client.SendAsync(new(HttpMethod.Connect, _server.BaseAddress) { Content = new StringContent("") }, ends);
+            await client.SendAsync(
+                new(HttpMethod.Connect, _server.BaseAddress) { Content = new StringContent("") },
+                ends
+            );
             await client.ReadUntilAsync(() => client.OpenStreams == 0);
             return ChargedBytes > 0;
         });
@@ -168,7 +177,12 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         renewals.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
         using RawHttp2 client = new(_server.BaseAddress);
 
-        await client.SendAsync(new(HttpMethod.Post, new Uri(_server.BaseAddress, EtcdMethods.LeaseKeepAlive.FullName)) { Content = renewals });
+        await client.SendAsync(
+            new(HttpMethod.Post, new Uri(_server.BaseAddress, EtcdMethods.LeaseKeepAlive.FullName))
+            {
+                Content = renewals,
+            }
+        );
 
         await Eventually.HoldsAsync("the renewals are charged", () => ChargedBytes > 1_000_000);
         await client.CancelAllAsync();
@@ -180,7 +194,9 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     {
         Budget.SendBuffers.Resize(4 * ConnectionMemory.StepBytes);
         using EtcdCaller etcd = new(_server.BaseAddress);
-        using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = etcd.Open(EtcdMethods.LeaseKeepAlive);
+        using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = etcd.Open(
+            EtcdMethods.LeaseKeepAlive
+        );
         for (int sent = 0; sent < 1000; sent++)
         {
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = FloodRequests.Lease });
@@ -236,7 +252,8 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         await IsReleasedAsync();
         Assert.False(client.IsClosed);
 
-        // With little memory, the server ends the streams that do not fit into three shares. The overdraft leaves room for the refusals.
+        // With little memory, the server ends the streams that do not fit into three shares. The overdraft leaves room
+        // for the refusals.
         Array.ForEach(Limiters, limiter => limiter.Resize(ShareBytes));
         Budget.SharedPool.CapacityBytes = 0;
         Budget.SendBuffers.Resize(ShareBytes, maxPermitBytes: 2 << 20);
@@ -252,12 +269,19 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     {
         for (int sent = 0; sent < count; sent++)
         {
-            await client.SendAsync(new(HttpMethod.Post, new Uri(_server.BaseAddress, "/nowhere")) { Content = new StringContent("x") }, ends: false);
+            await client.SendAsync(
+                new(HttpMethod.Post, new Uri(_server.BaseAddress, "/nowhere")) { Content = new StringContent("x") },
+                ends: false
+            );
         }
 
         await client.ReadUntilAsync(() => client.OpenStreams == 0);
     }
 
-    private Task IsReleasedAsync() => Eventually.HoldsAsync(
-        "all memory is released", () => ChargedBytes == 0, () => string.Join(", ", Limiters.Select(limiter => limiter.UsedBytes)));
+    private Task IsReleasedAsync() =>
+        Eventually.HoldsAsync(
+            "all memory is released",
+            () => ChargedBytes == 0,
+            () => string.Join(", ", Limiters.Select(limiter => limiter.UsedBytes))
+        );
 }

@@ -5,7 +5,9 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Middleware;
 
-/// <summary>A route with long JSON bodies, as transactions will have. The limit on values does not apply to them.</summary>
+/// <summary>
+/// A route with long JSON bodies, as transactions will have. The limit on values does not apply to them.
+/// </summary>
 public sealed class BodyReaderTests
 {
     private const int MaxBytes = 4 << 20;

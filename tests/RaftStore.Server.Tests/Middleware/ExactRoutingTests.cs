@@ -59,9 +59,16 @@ public sealed class ExactRoutingTests(OneNode node) : IClassFixture<OneNode>
     [Theory]
     [InlineData("PAT", "/v1/cluster/settings", "/v1/cluster/settings does not support PAT. Use GET, HEAD, PATCH.")]
     [InlineData("delete", "/v1/kv/x", "/v1/kv/KEY does not support delete. Use GET, HEAD, PUT, DELETE.")]
-    [InlineData("PUT", "/v1/cluster/members/n1/promote", "/v1/cluster/members/MEMBER/promote does not support PUT. Use POST.")]
+    [InlineData(
+        "PUT",
+        "/v1/cluster/members/n1/promote",
+        "/v1/cluster/members/MEMBER/promote does not support PUT. Use POST."
+    )]
     public async Task Method_NotSpelledExactly_Is405ThatNamesThePath(string method, string target, string detail) =>
-        Assert.Equal(detail, ProblemAssert.Is(ProblemType.MethodNotAllowed, await node.RawTargetAsync(method, target), isWrite: true));
+        Assert.Equal(
+            detail,
+            ProblemAssert.Is(ProblemType.MethodNotAllowed, await node.RawTargetAsync(method, target), isWrite: true)
+        );
 
     [Fact]
     public async Task MetricsPort_AnyOtherEndpoint_Is404()
@@ -74,7 +81,9 @@ public sealed class ExactRoutingTests(OneNode node) : IClassFixture<OneNode>
             using HttpRequestMessage request = new(new HttpMethod(route.Methods[0]), new Uri(probes, route.Path));
             using HttpResponseMessage response = await server.Client.SendAsync(request);
             bool isServed = route.Path.Split('/')[1] is "metrics" or "livez" or "readyz" or "health";
-            HttpStatusCode unknown = route.Path.StartsWith("/v3") ? HttpStatusCode.NotImplemented : HttpStatusCode.NotFound;
+            HttpStatusCode unknown = route.Path.StartsWith("/v3")
+                ? HttpStatusCode.NotImplemented
+                : HttpStatusCode.NotFound;
             Assert.Equal((route.Path, isServed ? HttpStatusCode.OK : unknown), (route.Path, response.StatusCode));
         }
     }

@@ -14,7 +14,10 @@ public sealed class KeyCodecTests
         {
             foreach (string text in new[] { $"%{value:X2}", $"%{value:x2}" })
             {
-                Assert.Equal(KeyDecodeResult.Done, KeyCodec.DecodePercent(text, plusIsSpace: false, target, out int length));
+                Assert.Equal(
+                    KeyDecodeResult.Done,
+                    KeyCodec.DecodePercent(text, plusIsSpace: false, target, out int length)
+                );
                 Assert.Equal((1, (byte)value), (length, target[0]));
             }
         }

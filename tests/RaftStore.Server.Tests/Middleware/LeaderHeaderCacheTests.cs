@@ -7,12 +7,16 @@ namespace RaftStore.Server.Tests.Middleware;
 
 public sealed class LeaderHeaderCacheTests
 {
-    private static readonly Member[] Members = [.. Enumerable.Range(1, 3).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", ""))];
+    private static readonly Member[] Members =
+    [
+        .. Enumerable.Range(1, 3).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", "")),
+    ];
 
     [Fact]
     public void Leader_NotInTheMembersYet_IsNamedOnceItIs()
     {
-        // A node that has just joined reads the log from the start, where it first finds the initial members' configuration.
+        // A node that has just joined reads the log from the start, where it first finds the initial members'
+        // configuration.
         NodeStatus early = StatusOf(new Configuration(Members[..2]), leader: 3);
         LeaderHeaderCache texts = new(early);
         Assert.True(texts.Matches(early));
@@ -23,23 +27,24 @@ public sealed class LeaderHeaderCacheTests
         Assert.Equal(("n3", "7"), (new LeaderHeaderCache(late).LeaderName, new LeaderHeaderCache(late).TermText));
     }
 
-    private static NodeStatus StatusOf(Configuration members, uint leader) => new()
-    {
-        Id = N1,
-        Role = RaftRole.Follower,
-        Term = 7,
-        Leader = new NodeId(leader),
-        CommitIndex = 0,
-        AppliedIndex = 0,
-        DurableIndex = 0,
-        FirstIndex = 1,
-        SnapshotIndex = 0,
-        Configuration = members,
-        AppliedConfiguration = members,
-        FreshAsOfMs = -1,
-        SyncLatency = default,
-        UnappliedBytes = 0,
-        HasLogSpace = true,
-        HasMemory = true,
-    };
+    private static NodeStatus StatusOf(Configuration members, uint leader) =>
+        new()
+        {
+            Id = N1,
+            Role = RaftRole.Follower,
+            Term = 7,
+            Leader = new NodeId(leader),
+            CommitIndex = 0,
+            AppliedIndex = 0,
+            DurableIndex = 0,
+            FirstIndex = 1,
+            SnapshotIndex = 0,
+            Configuration = members,
+            AppliedConfiguration = members,
+            FreshAsOfMs = -1,
+            SyncLatency = default,
+            UnappliedBytes = 0,
+            HasLogSpace = true,
+            HasMemory = true,
+        };
 }

@@ -12,7 +12,10 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Middleware;
 
-/// <summary>A new endpoint is subject to all checks by its metadata alone, even if its handler is a plain <see cref="RequestDelegate"/>.</summary>
+/// <summary>
+/// A new endpoint is subject to all checks by its metadata alone, even if its handler is a plain
+/// <see cref="RequestDelegate"/>.
+/// </summary>
 public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
 {
     private const string Path = "/other.Api/Call";
@@ -36,10 +39,13 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
         await using WebApplication app = await StartAsync(node.Server);
 
         Assert.Equal((StatusCodes.Status202Accepted, 1), (await SendAsync(app, Path), _handled));
-        await Eventually.HoldsAsync(
-            "the request is counted",
-            () => app.Services.GetRequiredService<PrometheusExporter>().Scrape().Split('\n')
-                .Contains("raftstore_http_requests_total{route=\"new\",method=\"POST\",status=\"202\"} 1"));
+        await Eventually.HoldsAsync("the request is counted", () =>
+            app
+                .Services.GetRequiredService<PrometheusExporter>()
+                .Scrape()
+                .Split('\n')
+                .Contains("raftstore_http_requests_total{route=\"new\",method=\"POST\",status=\"202\"} 1")
+        );
     }
 
     [Fact]
@@ -77,10 +83,28 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
 
     /// <summary>Builds a second web server for the same node.</summary>
     private static WebApplication Build(TestServer server) =>
-        ServerApp.Build(server.Service<ServerSettings>() with { RequestsPerSecond = 2 }, server.Service<NodeHost>(), NullLoggerFactory.Instance);
+        ServerApp.Build(
+            server.Service<ServerSettings>() with
+            {
+                RequestsPerSecond = 2,
+            },
+            server.Service<NodeHost>(),
+            NullLoggerFactory.Instance
+        );
 
-    private static async Task<int> SendAsync(WebApplication app, string target, string method = "POST", string host = "localhost") =>
-        (await RawHttp.SendAsync(new Uri(app.Urls.Single()), $"{method} {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n", [])).Status;
+    private static async Task<int> SendAsync(
+        WebApplication app,
+        string target,
+        string method = "POST",
+        string host = "localhost"
+    ) =>
+        (
+            await RawHttp.SendAsync(
+                new Uri(app.Urls.Single()),
+                $"{method} {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n",
+                []
+            )
+        ).Status;
 
     private async Task<WebApplication> StartAsync(TestServer server)
     {

@@ -37,7 +37,8 @@ public sealed class RequestTargetTests
     [InlineData("/a/%2", false)]
     [InlineData("/a/%", false)]
     [InlineData("/", false)]
-    public void HasDotSegment_PlainOrEncoded_IsTrue(string path, bool expected) => Assert.Equal(expected, RequestTarget.HasDotSegment(path));
+    public void HasDotSegment_PlainOrEncoded_IsTrue(string path, bool expected) =>
+        Assert.Equal(expected, RequestTarget.HasDotSegment(path));
 
     [Fact]
     public void QueryReader_Query_YieldsRawNamesAndValues()

@@ -15,7 +15,9 @@ public sealed class RecoverCommandTests
     [InlineData("--data a --bump-revision -1", "recover: --bump-revision must be a whole number, 0 or more.")]
     public void Run_WrongArguments_SaysWhatToChange(string arguments, string said)
     {
-        SettingsException e = Assert.Throws<SettingsException>(() => RecoverCommand.Run(arguments.Split(' '), TextWriter.Null));
+        SettingsException e = Assert.Throws<SettingsException>(() =>
+            RecoverCommand.Run(arguments.Split(' '), TextWriter.Null)
+        );
 
         Assert.StartsWith(said, e.Message);
     }

@@ -37,7 +37,12 @@ public sealed class RecoveryReportTests
         };
         StringWriter output = new();
 
-        RecoveryReport.Write(output, "/data", state, RestoredCluster.Create(state.Identity.Cluster, "n1", "127.0.0.1:7500", (14, 2), unixTimeMs: 0)!);
+        RecoveryReport.Write(
+            output,
+            "/data",
+            state,
+            RestoredCluster.Create(state.Identity.Cluster, "n1", "127.0.0.1:7500", (14, 2), unixTimeMs: 0)!
+        );
 
         Assert.Contains(said, output.ToString());
         Assert.Contains("holds            1 key, ", output.ToString());

@@ -4,7 +4,10 @@ using System.Text.Json.Nodes;
 
 namespace RaftStore.Server.Tests.Security;
 
-/// <summary>Manages the users root, adm, ada and bob. The first two have the role root, and the others own <c>ada/</c> and <c>bob/</c>.</summary>
+/// <summary>
+/// Manages the users root, adm, ada and bob. The first two have the role root, and the others own <c>ada/</c> and
+/// <c>bob/</c>.
+/// </summary>
 internal sealed class Accounts(HttpClient http)
 {
     /// <summary>The token of root.</summary>
@@ -18,7 +21,10 @@ internal sealed class Accounts(HttpClient http)
             string role = user == "adm" ? "root" : user;
             if (role != "root")
             {
-                await accounts.AsRootAsync($"PUT /v1/auth/roles/{role}", $$"""{"permissions":[{"prefix":"{{user}}/","access":"readwrite"}]}""");
+                await accounts.AsRootAsync(
+                    $"PUT /v1/auth/roles/{role}",
+                    $$"""{"permissions":[{"prefix":"{{user}}/","access":"readwrite"}]}"""
+                );
             }
 
             await accounts.AsRootAsync($"PUT /v1/auth/users/{user}", $$"""{"password":"p","roles":["{{role}}"]}""");
@@ -31,11 +37,12 @@ internal sealed class Accounts(HttpClient http)
     }
 
     /// <param name="line">The method and the target.</param>
-    public static HttpRequestMessage Request(string? token, string line, string? body = null) => new(new HttpMethod(line.Split(' ')[0]), line.Split(' ')[1])
-    {
-        Headers = { Authorization = token is null ? null : new AuthenticationHeaderValue("Bearer", token) },
-        Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json"),
-    };
+    public static HttpRequestMessage Request(string? token, string line, string? body = null) =>
+        new(new HttpMethod(line.Split(' ')[0]), line.Split(' ')[1])
+        {
+            Headers = { Authorization = token is null ? null : new AuthenticationHeaderValue("Bearer", token) },
+            Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json"),
+        };
 
     public static async Task<int> StatusAsync(HttpClient node, string token, string line, string? body = null)
     {
@@ -48,7 +55,13 @@ internal sealed class Accounts(HttpClient http)
         (string)(await AsRootAsync("POST /v1/auth/login", $$"""{"user":"{{user}}","password":"p"}"""))["token"]!;
 
     public async Task<string> MakeTokenAsync(string role, string ttl) =>
-        (string)(await AsRootAsync("POST /v1/auth/tokens", $$"""{"name":"{{role}}","roles":["{{role}}"],"ttl":"{{ttl}}"}"""))["token"]!;
+        (string)
+            (
+                await AsRootAsync(
+                    "POST /v1/auth/tokens",
+                    $$"""{"name":"{{role}}","roles":["{{role}}"],"ttl":"{{ttl}}"}"""
+                )
+            )["token"]!;
 
     /// <summary>Ends a user's logins.</summary>
     public Task ResetPasswordAsync(string user) => AsRootAsync($"PUT /v1/auth/users/{user}", """{"password":"p"}""");

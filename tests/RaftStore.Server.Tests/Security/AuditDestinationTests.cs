@@ -53,7 +53,9 @@ public sealed class AuditDestinationTests : IDisposable
 
             Directory.Move(Logs, Logs + ".gone");
             Directory.Delete(Logs + ".gone", recursive: true);
-            await Eventually.HoldsAsync("the log fails", () => log.Failure == $"{Path} cannot be written: No such file or directory");
+            await Eventually.HoldsAsync("the log fails", () =>
+                log.Failure == $"{Path} cannot be written: No such file or directory"
+            );
             Assert.True(log.MustRefuse);
 
             Directory.CreateDirectory(Logs);
@@ -88,11 +90,18 @@ public sealed class AuditDestinationTests : IDisposable
         await RunAsync("mkfifo", Path);
         await using FileStream reader = new(Path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
         FakeTimeProvider time = new() { AutoAdvanceAmount = TimeSpan.FromSeconds(10) };
-        AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: false), "n1", Supervisors.Strict(time), NullLogger.Instance);
+        AuditLog log = new(
+            new AuditSettings(Path, 1 << 20, RefusesWhenFull: false),
+            "n1",
+            Supervisors.Strict(time),
+            NullLogger.Instance
+        );
 
         log.Write(Line(new string('k', 2 << 20)));
 
-        await Eventually.HoldsAsync("the log fails", () => log.Failure == $"{Path} does not take lines as fast as they arrive");
+        await Eventually.HoldsAsync("the log fails", () =>
+            log.Failure == $"{Path} does not take lines as fast as they arrive"
+        );
         await log.DisposeAsync().AsTask().WaitAsync(Eventually.Deadline);
     }
 
@@ -102,7 +111,12 @@ public sealed class AuditDestinationTests : IDisposable
     {
         FakeTimeProvider time = new();
         Supervisor supervisor = Supervisors.Reporting(_ => { }, time);
-        await using AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: true), "n1", supervisor, NullLogger.Instance);
+        await using AuditLog log = new(
+            new AuditSettings(Path, 1 << 20, RefusesWhenFull: true),
+            "n1",
+            supervisor,
+            NullLogger.Instance
+        );
 
         log.Write(Line("before"));
         log.Write(Line("broken") with { Keys = new UnreadableKeys() });
@@ -120,7 +134,8 @@ public sealed class AuditDestinationTests : IDisposable
         Assert.Equal(1, log.Dropped);
     }
 
-    // Each SIGHUP makes the node log a message. The reader is slow, so the pipe is full, and takes the audit lines in pieces.
+    // Each SIGHUP makes the node log a message. The reader is slow, so the pipe is full, and takes the audit lines in
+    // pieces.
     [Theory]
     [InlineData("-", "> >(dd bs=16 status=none >$0)")]
     [InlineData("/dev/stdout", ">$0")]
@@ -130,13 +145,20 @@ public sealed class AuditDestinationTests : IDisposable
         const int Puts = 300;
         using HttpClient client = new() { BaseAddress = new Uri($"http://127.0.0.1:{Ports.Next()}") };
         string[] shell = ["bash", "-c", $"exec \"$@\" {redirection}", Path];
-        using ServerProcess node = ServerProcess.Start([.. Flags(client, name), "--log-format=json", "--audit-log-size=64KiB"], shell);
+        using ServerProcess node = ServerProcess.Start(
+            [.. Flags(client, name), "--log-format=json", "--audit-log-size=64KiB"],
+            shell
+        );
         await IsReadyAsync(client, node);
 
         await Parallel.ForAsync(0, Puts, async (i, cancellationToken) =>
         {
             node.Signal(Signals.Hangup);
-            using HttpResponseMessage response = await client.PutAsync($"/v1/kv/{i}{new string('k', 5000)}", content: null, cancellationToken);
+            using HttpResponseMessage response = await client.PutAsync(
+                $"/v1/kv/{i}{new string('k', 5000)}",
+                content: null,
+                cancellationToken
+            );
             response.EnsureSuccessStatusCode();
         });
         node.Terminate();
@@ -160,21 +182,46 @@ public sealed class AuditDestinationTests : IDisposable
         List<string> written = [];
         await PutTwentyAsync();
 
-        string[] modes = ["create", "nocreate", "copytruncate", "copy", "renamecopy", "create\ncompress", "nocreate\ncompress", "copytruncate\ncompress"];
+        string[] modes =
+        [
+            "create",
+            "nocreate",
+            "copytruncate",
+            "copy",
+            "renamecopy",
+            "create\ncompress",
+            "nocreate\ncompress",
+            "copytruncate\ncompress",
+        ];
         foreach (string mode in modes)
         {
             foreach (string script in new[] { "", $"postrotate\nkill -HUP {node.Id}\nendscript" })
             {
                 // Each round has its own directory, so that no mode overwrites the files of another.
                 string old = Directory.CreateDirectory($"{Logs}/old{written.Count}").FullName;
-                await File.WriteAllTextAsync(_directory.PathOf("conf"), $"{Path} {{\nrotate 1\nolddir {old}\n{mode}\n{script}\n}}\n");
-                Assert.Equal("", await RunAsync("logrotate", "--force", "--state", _directory.PathOf("state"), _directory.PathOf("conf")));
+                await File.WriteAllTextAsync(
+                    _directory.PathOf("conf"),
+                    $"{Path} {{\nrotate 1\nolddir {old}\n{mode}\n{script}\n}}\n"
+                );
+                Assert.Equal(
+                    "",
+                    await RunAsync(
+                        "logrotate",
+                        "--force",
+                        "--state",
+                        _directory.PathOf("state"),
+                        _directory.PathOf("conf")
+                    )
+                );
                 Assert.Single(Directory.GetFiles(old));
                 await PutTwentyAsync();
             }
         }
 
-        Assert.Equal(written.Order(), Directory.GetFiles(Logs, "*", SearchOption.AllDirectories).SelectMany(KeysIn).Distinct().Order());
+        Assert.Equal(
+            written.Order(),
+            Directory.GetFiles(Logs, "*", SearchOption.AllDirectories).SelectMany(KeysIn).Distinct().Order()
+        );
 
         async Task PutTwentyAsync()
         {
@@ -185,8 +232,9 @@ public sealed class AuditDestinationTests : IDisposable
                 response.EnsureSuccessStatusCode();
             }
 
-            await Eventually.HoldsAsync("the file has the lines",
-                () => File.Exists(Path) && written[^20..].All(key => File.ReadAllText(Path).Contains($"\"{key}\"")));
+            await Eventually.HoldsAsync("the file has the lines", () =>
+                File.Exists(Path) && written[^20..].All(key => File.ReadAllText(Path).Contains($"\"{key}\""))
+            );
         }
     }
 
@@ -200,7 +248,9 @@ public sealed class AuditDestinationTests : IDisposable
         {
             await using AuditLog log = Open(refuses: false);
             await RunAsync("fallocate", "-l", "1MiB", $"{Logs}/filler");
-            await Eventually.HoldsAsync("the log fails", () => log.Failure == $"{Path} cannot be written: No space left on device");
+            await Eventually.HoldsAsync("the log fails", () =>
+                log.Failure == $"{Path} cannot be written: No space left on device"
+            );
             log.Write(Line("lost"));
             await Eventually.HoldsAsync("the line is dropped", () => log.Dropped == 1);
 
@@ -214,14 +264,28 @@ public sealed class AuditDestinationTests : IDisposable
     }
 
     private static AuditLine Line(string key) =>
-        new(DateTimeOffset.UnixEpoch, "ada", "127.0.0.1", "PUT /v1/kv", About: null, [new(KeyRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)], "ok", 1);
+        new(
+            DateTimeOffset.UnixEpoch,
+            "ada",
+            "127.0.0.1",
+            "PUT /v1/kv",
+            About: null,
+            [new(KeyRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)],
+            "ok",
+            1
+        );
 
     /// <summary>Fails if a line is not JSON, as after a hole of zeros.</summary>
     private static string[] KeysIn(string path)
     {
         using FileStream file = File.OpenRead(path);
         using StreamReader text = new(path.EndsWith(".gz") ? new GZipStream(file, CompressionMode.Decompress) : file);
-        return [.. text.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => (string)JsonNode.Parse(line)!["key"]!)];
+        return
+        [
+            .. text.ReadToEnd()
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => (string)JsonNode.Parse(line)!["key"]!),
+        ];
     }
 
     private static async Task<string> RunAsync(string program, params string[] arguments)
@@ -231,26 +295,35 @@ public sealed class AuditDestinationTests : IDisposable
         return result.Printed;
     }
 
-    private static Task IsReadyAsync(HttpClient client, ServerProcess node) => Eventually.HoldsAsync("the node is ready",
-        async () =>
-        {
-            try
+    private static Task IsReadyAsync(HttpClient client, ServerProcess node) =>
+        Eventually.HoldsAsync(
+            "the node is ready",
+            async () =>
             {
-                using HttpResponseMessage response = await client.GetAsync("/readyz");
-                return response.IsSuccessStatusCode;
-            }
-            catch (HttpRequestException)
-            {
-                return false;
-            }
-        },
-        () => node.Output);
+                try
+                {
+                    using HttpResponseMessage response = await client.GetAsync("/readyz");
+                    return response.IsSuccessStatusCode;
+                }
+                catch (HttpRequestException)
+                {
+                    return false;
+                }
+            },
+            () => node.Output
+        );
 
     private string[] Flags(HttpClient client, string auditLog) =>
-    [
-        "--data", _directory.PathOf("data"), "--listen", $"http://{client.BaseAddress!.Authority}", "--peer-listen", $"127.0.0.1:{Ports.Next()}",
-        "--audit-log", auditLog,
-    ];
+        [
+            "--data",
+            _directory.PathOf("data"),
+            "--listen",
+            $"http://{client.BaseAddress!.Authority}",
+            "--peer-listen",
+            $"127.0.0.1:{Ports.Next()}",
+            "--audit-log",
+            auditLog,
+        ];
 
     private AuditLog Open(bool refuses, long maxFileBytes = 1 << 20) =>
         new(new AuditSettings(Path, maxFileBytes, refuses), "n1", Supervisors.Strict(), NullLogger.Instance);

@@ -30,22 +30,44 @@ public sealed class AuditLogTests : IDisposable
             await SendAsync(server, "POST", "/v1/auth/enable", "");
             await SendAsync(server, "GET", "/v1/kv?prefix=app/", null);
             await SendAsync(server, "GET", "/v1/kv?prefix=app/", null, "root", "hidden");
-            await SendAsync(server, "POST", "/v1/txn",
+            await SendAsync(
+                server,
+                "POST",
+                "/v1/txn",
                 """{"encoding":"utf8","compare":[{"key":"a","target":"exists","op":"=","value":false}],"success":[{"put":{"key":"b","value":"hidden"}}]}""",
-                "root", "hidden");
+                "root",
+                "hidden"
+            );
             using EtcdCaller etcd = new(server.BaseAddress);
             await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = "c"u8.ToArray() });
-            await etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "ada", Password = "hidden" });
+            await etcd.RefusalAsync(
+                EtcdMethods.Authenticate,
+                new AuthenticateRequest { Name = "ada", Password = "hidden" }
+            );
             await SendAsync(server, "PUT", "/v1/auth/users/ada", """{"password":"hers"}""", "root", "hidden");
             await SendAsync(server, "GET", "/v1/kv/c", null, "ada", "hidden");
             await SendAsync(server, "POST", "/v3/kv/range", """{"key":"YQ=="}""", "ada", "hers");
-            await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = "c"u8.ToArray() }, new Metadata { { "authorization", Basic("ada", "hers") } });
+            await etcd.RefusalAsync(
+                EtcdMethods.Put,
+                new PutRequest { Key = "c"u8.ToArray() },
+                new Metadata { { "authorization", Basic("ada", "hers") } }
+            );
         }
 
         JsonNode[] lines = [.. (await File.ReadAllLinesAsync(Path)).Select(line => JsonNode.Parse(line)!)];
-        string[] said = [.. lines.Select(line => string.Join(
-            ' ', line["who"] ?? "nobody", line["action"],
-                line["about"] ?? line["key"] ?? line["prefix"] ?? line["keys"]?.ToJsonString(), line["outcome"], line["revision"]))];
+        string[] said =
+        [
+            .. lines.Select(line =>
+                string.Join(
+                    ' ',
+                    line["who"] ?? "nobody",
+                    line["action"],
+                    line["about"] ?? line["key"] ?? line["prefix"] ?? line["keys"]?.ToJsonString(),
+                    line["outcome"],
+                    line["revision"]
+                )
+            ),
+        ];
         Assert.Equal(
             [
                 "nobody PUT /v1/kv app/x ok 2",
@@ -61,10 +83,14 @@ public sealed class AuditLogTests : IDisposable
                 "ada POST /v3/kv/range a forbidden 3",
                 "ada POST /etcdserverpb.KV/Put c forbidden 3",
             ],
-            said);
+            said
+        );
         Assert.All(lines, line => Assert.Equal("127.0.0.1", (string?)line["from"]));
         Assert.DoesNotContain("hidden", await File.ReadAllTextAsync(Path));
-        Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(Path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+        Assert.True(
+            OperatingSystem.IsWindows()
+                || File.GetUnixFileMode(Path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)
+        );
     }
 
     [Fact]
@@ -77,7 +103,14 @@ public sealed class AuditLogTests : IDisposable
             await SendAsync(server, "PUT", "/v1/auth/users/ada", """{"password":"hers"}""");
             await SendAsync(server, "POST", "/v1/auth/enable", "");
             await SendAsync(server, "GET", "/v1/locks", null, "ada", "hers");
-            await SendAsync(server, "POST", "/v3/kv/range", $$"""{"key":"{{Convert.ToBase64String(new byte[100_000])}}"}""", "ada", "hers");
+            await SendAsync(
+                server,
+                "POST",
+                "/v3/kv/range",
+                $$"""{"key":"{{Convert.ToBase64String(new byte[100_000])}}"}""",
+                "ada",
+                "hers"
+            );
             await SendAsync(server, "GET", "/metrics", null, "ada", "a guess");
         }
 
@@ -96,18 +129,29 @@ public sealed class AuditLogTests : IDisposable
         string reads = string.Concat(Enumerable.Range(0, 100).Select(i => $$$"""{"get":{"key":"{{{i}}}"}},"""));
         await using (TestServer server = await TestServer.StartReadyAsync(("audit-log", Path)))
         {
-            await SendAsync(server, "POST", "/v1/txn", $$$"""
-                {"encoding":"utf8","compare":[{"key":"a","target":"version","op":"=","value":{{{(succeeded ? 0 : 1)}}} }],
+            await SendAsync(
+                server,
+                "POST",
+                "/v1/txn",
+                $$$"""
+                {"encoding":"utf8","compare":[{"key":"a","target":"version","op":"=","value":{{{(
+                    succeeded ? 0 : 1
+                )}}} }],
                 "{{{branch}}}":[{{{reads}}}{"get":{"prefix":"app/"}},{"put":{"key":"app/x","value":"1"}}]}
-                """);
+                """
+            );
         }
 
         JsonNode line = JsonNode.Parse(await File.ReadAllTextAsync(Path))!;
-        Assert.Equal("app/x", (string?)Assert.Single(line["keys"]!.AsArray(), key => key!["write"] is not null)!["key"]);
+        Assert.Equal(
+            "app/x",
+            (string?)Assert.Single(line["keys"]!.AsArray(), key => key!["write"] is not null)!["key"]
+        );
         Assert.Equal(succeeded, (bool?)line["succeeded"]);
     }
 
-    // Defect: no limit held on routes of administration, and the unauthenticated client's lines pushed all others out of the files in half a minute.
+    // Defect: no limit held on routes of administration, and the unauthenticated client's lines pushed all others out
+    // of the files in half a minute.
     [Fact]
     public async Task UnauthenticatedClient_FloodsWithLongPaths_IsLimitedAndCounted()
     {
@@ -136,11 +180,25 @@ public sealed class AuditLogTests : IDisposable
     [Fact]
     public async Task WrongPassword_DuringAFlood_IsWritten()
     {
-        await using (AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: false), "n1", Supervisors.Strict(), NullLogger.Instance))
+        await using (
+            AuditLog log = new(
+                new AuditSettings(Path, 1 << 20, RefusesWhenFull: false),
+                "n1",
+                Supervisors.Strict(),
+                NullLogger.Instance
+            )
+        )
         {
             for (int i = 0; i <= 2000; i++)
             {
-                log.Write(Line("key") with { Outcome = "unauthenticated", About = i == 2000 ? "admin" : null }, mayBeFlood: true);
+                log.Write(
+                    Line("key") with
+                    {
+                        Outcome = "unauthenticated",
+                        About = i == 2000 ? "admin" : null,
+                    },
+                    mayBeFlood: true
+                );
             }
         }
 
@@ -150,7 +208,14 @@ public sealed class AuditLogTests : IDisposable
     [Fact]
     public async Task File_Full_IsRenamedAndTheOldestDeleted()
     {
-        await using (AuditLog log = new(new AuditSettings(Path, 1000, RefusesWhenFull: false), "n1", Supervisors.Strict(), NullLogger.Instance))
+        await using (
+            AuditLog log = new(
+                new AuditSettings(Path, 1000, RefusesWhenFull: false),
+                "n1",
+                Supervisors.Strict(),
+                NullLogger.Instance
+            )
+        )
         {
             for (int i = 0; i < 100; i++)
             {
@@ -169,7 +234,12 @@ public sealed class AuditLogTests : IDisposable
     [InlineData(true)]
     public async Task Disk_Full_DropsLinesOrRefusesRequests(bool refuses)
     {
-        AuditLog log = new(new AuditSettings("/dev/full", 1 << 20, refuses), "n1", Supervisors.Strict(), NullLogger.Instance);
+        AuditLog log = new(
+            new AuditSettings("/dev/full", 1 << 20, refuses),
+            "n1",
+            Supervisors.Strict(),
+            NullLogger.Instance
+        );
         log.Write(Line("key"));
 
         Eventually.True(() => refuses ? log.MustRefuse : log.Dropped == 1, "the log has noticed");
@@ -195,11 +265,28 @@ public sealed class AuditLogTests : IDisposable
     }
 
     private static AuditLine Line(string key) =>
-        new(DateTimeOffset.UnixEpoch, "ada", "127.0.0.1", "PUT /v1/kv", About: null, [new(KeyRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)], "ok", 1);
+        new(
+            DateTimeOffset.UnixEpoch,
+            "ada",
+            "127.0.0.1",
+            "PUT /v1/kv",
+            About: null,
+            [new(KeyRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)],
+            "ok",
+            1
+        );
 
-    private static string Basic(string user, string? password) => "Basic " + Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"));
+    private static string Basic(string user, string? password) =>
+        "Basic " + Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"));
 
-    private static async Task SendAsync(TestServer server, string method, string target, string? body, string? user = null, string? password = null)
+    private static async Task SendAsync(
+        TestServer server,
+        string method,
+        string target,
+        string? body,
+        string? user = null,
+        string? password = null
+    )
     {
         using HttpRequestMessage request = new(new HttpMethod(method), new Uri(server.BaseAddress, target));
         request.Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json");

@@ -8,7 +8,10 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Security;
 
-/// <summary>Makes random calls over HTTP, gRPC and etcd's gateway. A model predicts each line of the audit log, without looking at the responses.</summary>
+/// <summary>
+/// Makes random calls over HTTP, gRPC and etcd's gateway. A model predicts each line of the audit log, without looking
+/// at the responses.
+/// </summary>
 public sealed class AuditModelTests : IAsyncLifetime
 {
     private const string Forbidden = "forbidden";
@@ -17,11 +20,18 @@ public sealed class AuditModelTests : IAsyncLifetime
 
     private readonly TempDirectory _directory = new();
     private readonly Dictionary<string, string> _tokens = [];
-    private readonly Dictionary<string, SortedSet<string>> _roles = Tenants.ToDictionary(user => user, user => new SortedSet<string> { user });
+    private readonly Dictionary<string, SortedSet<string>> _roles = Tenants.ToDictionary(
+        user => user,
+        user => new SortedSet<string> { user }
+    );
     private readonly HashSet<long> _leases = [];
 
     /// <summary>For each revision, its keys with their leases.</summary>
-    private readonly List<SortedDictionary<string, long>> _history = [[], []];
+    private readonly List<SortedDictionary<string, long>> _history =
+    [
+        [],
+        [],
+    ];
     private readonly Random _random = new(1);
     private TestServer _server = null!;
     private Accounts _accounts = null!;
@@ -48,7 +58,9 @@ public sealed class AuditModelTests : IAsyncLifetime
     {
         _server = await TestServer.StartReadyAsync(("audit-log", _directory.PathOf("audit")));
         _etcd = new EtcdCaller(_server.BaseAddress);
-        _log = new StreamReader(new FileStream(_directory.PathOf("audit"), FileMode.Open, FileAccess.Read, FileShare.ReadWrite));
+        _log = new StreamReader(
+            new FileStream(_directory.PathOf("audit"), FileMode.Open, FileAccess.Read, FileShare.ReadWrite)
+        );
         _accounts = await Accounts.EnableAsync(_server.Client);
         _tokens["ada"] = await _accounts.LogInAsync("ada");
         _tokens["bob"] = await _accounts.LogInAsync("bob");
@@ -68,7 +80,18 @@ public sealed class AuditModelTests : IAsyncLifetime
     public async Task RandomCalls_OnBothApis_LeaveTheLinesOfTheModel()
     {
         Func<string, long, Task<JsonObject>>[] calls =
-            [PutAsync, PutAsync, PutAsync, GetAsync, DeleteAsync, GrantAsync, GrantAsync, RenewAsync, RevokeAsync, ToggleRoleAsync];
+        [
+            PutAsync,
+            PutAsync,
+            PutAsync,
+            GetAsync,
+            DeleteAsync,
+            GrantAsync,
+            GrantAsync,
+            RenewAsync,
+            RevokeAsync,
+            ToggleRoleAsync,
+        ];
         HashSet<string> seen = [];
         for (int step = 0; step < 500; step++)
         {
@@ -82,7 +105,17 @@ public sealed class AuditModelTests : IAsyncLifetime
             seen.Add($"{call.Method.Name} {expected["outcome"]}");
         }
 
-        Assert.Superset(new HashSet<string> { "RenewAsync ok", "RenewAsync forbidden", "RevokeAsync ok", "RevokeAsync forbidden", "GetAsync ok" }, seen);
+        Assert.Superset(
+            new HashSet<string>
+            {
+                "RenewAsync ok",
+                "RenewAsync forbidden",
+                "RevokeAsync ok",
+                "RevokeAsync forbidden",
+                "GetAsync ok",
+            },
+            seen
+        );
     }
 
     [Fact]
@@ -104,7 +137,10 @@ public sealed class AuditModelTests : IAsyncLifetime
     [Fact]
     public async Task AccessFile_SeveralUsers_HasALineForEach()
     {
-        await SendAsync("POST /v1/auth/access", """{"access":{"users":[{"name":"u1","roles":["ada"]},{"name":"u2","roles":["root"]}]}}""");
+        await SendAsync(
+            "POST /v1/auth/access",
+            """{"access":{"users":[{"name":"u1","roles":["ada"]},{"name":"u2","roles":["root"]}]}}"""
+        );
 
         await AssertLineAsync("""{"about":"u1","kind":"user","granted":["ada"],"outcome":"ok","revision":1}""");
         await AssertLineAsync("""{"about":"u2","kind":"user","granted":["root"],"outcome":"ok","revision":1}""");
@@ -115,7 +151,10 @@ public sealed class AuditModelTests : IAsyncLifetime
     [InlineData(17, """ "prefix":"ada/","write":true""")]
     public async Task Undo_SeveralKeys_HasThemOrTheirCommonPrefix(int count, string keys)
     {
-        string puts = string.Join(',', Enumerable.Range(1, count).Select(i => $$$"""{"put":{"key":"ada/{{{i}}}","value":""}}"""));
+        string puts = string.Join(
+            ',',
+            Enumerable.Range(1, count).Select(i => $$$"""{"put":{"key":"ada/{{{i}}}","value":""}}""")
+        );
         await SendAsync("POST /v1/txn", $$"""{"encoding":"utf8","success":[{{puts}}]}""");
         await SkipLinesAsync();
 
@@ -130,19 +169,33 @@ public sealed class AuditModelTests : IAsyncLifetime
         await SendAsync("PUT /v1/auth/roles/ada", """{"admin":["auth"]}""");
 
         await AssertLineAsync(
-            """{"about":"ada","kind":"role","granted":[{"admin":"auth"}],"revoked":[{"prefix":"ada/","access":"readwrite"}],"outcome":"ok","revision":1}""");
+            """{"about":"ada","kind":"role","granted":[{"admin":"auth"}],"revoked":[{"prefix":"ada/","access":"readwrite"}],"outcome":"ok","revision":1}"""
+        );
     }
 
     [Theory]
-    [InlineData("PUT /v1/auth/users/ada", """{"password":"another one"}""",
-        """{"about":"ada","kind":"user","newPassword":true,"outcome":"ok","revision":1}""")]
-    [InlineData("POST /v3/auth/user/grant", """{"user":"ada","role":"no"}""",
-        """{"about":"ada, role no","outcome":"etcdserver: role name not found","revision":1}""")]
+    [InlineData(
+        "PUT /v1/auth/users/ada",
+        """{"password":"another one"}""",
+        """{"about":"ada","kind":"user","newPassword":true,"outcome":"ok","revision":1}"""
+    )]
+    [InlineData(
+        "POST /v3/auth/user/grant",
+        """{"user":"ada","role":"no"}""",
+        """{"about":"ada, role no","outcome":"etcdserver: role name not found","revision":1}"""
+    )]
     [InlineData("GET /v1/kv/k?revision=9", null, """{"key":"k","outcome":"future-revision"}""")]
     [InlineData("GET /v1/kv?prefix=k&revision=9", null, """{"prefix":"k","outcome":"future-revision"}""")]
-    [InlineData("POST /v3/kv/range", """{"key":"aw==","revision":9}""", """{"key":"k","outcome":"etcdserver: mvcc: required revision is a future revision"}""")]
-    [InlineData("POST /v3/kv/txn", """{"success":[{"request_txn":{"success":[{"request_put":{"key":"aw==","lease":7}}]}}]}""",
-        """{"key":"k","write":true,"lease":"7","outcome":"etcdserver: requested lease not found","revision":1}""")]
+    [InlineData(
+        "POST /v3/kv/range",
+        """{"key":"aw==","revision":9}""",
+        """{"key":"k","outcome":"etcdserver: mvcc: required revision is a future revision"}"""
+    )]
+    [InlineData(
+        "POST /v3/kv/txn",
+        """{"success":[{"request_txn":{"success":[{"request_put":{"key":"aw==","lease":7}}]}}]}""",
+        """{"key":"k","write":true,"lease":"7","outcome":"etcdserver: requested lease not found","revision":1}"""
+    )]
     public async Task Call_OutsideTheModel_NamesWhatItConcerns(string request, string? body, string line)
     {
         await SendAsync(request, body);
@@ -164,7 +217,9 @@ public sealed class AuditModelTests : IAsyncLifetime
         await SendAsync("GET /v1/diff?prefix=k&from=3&to=4");
         await AssertLineAsync("""{"prefix":"k","outcome":"ok","since":3,"revision":4}""");
         await SendAsync("POST /v3/kv/txn", """{"success":[{"request_range":{"key":"aw==","revision":3}}]}""");
-        await AssertLineAsync("""{"keys":[{"key":"k"},{"key":"k","at":3}],"outcome":"ok","succeeded":true,"revision":5}""");
+        await AssertLineAsync(
+            """{"keys":[{"key":"k"},{"key":"k","at":3}],"outcome":"ok","succeeded":true,"revision":5}"""
+        );
         await SendAsync("GET /v1/watch?key=k&from_revision=2");
         await AssertLineAsync("""{"key":"k","outcome":"compacted","revision":1}""");
     }
@@ -178,7 +233,9 @@ public sealed class AuditModelTests : IAsyncLifetime
         {
             await waiting.RequestStream.WriteAsync(new LockRequest { Name = Bytes("ada/job"), Lease = 1 });
             await waiting.RequestStream.CompleteAsync();
-            await Eventually.HoldsAsync("it waits", async () => (int?)(await _accounts.AsRootAsync("GET /v1/locks/ada/job"))["waiting"] == 1);
+            await Eventually.HoldsAsync("it waits", async () =>
+                (int?)(await _accounts.AsRootAsync("GET /v1/locks/ada/job"))["waiting"] == 1
+            );
             await SkipLinesAsync();
         }
 
@@ -190,47 +247,100 @@ public sealed class AuditModelTests : IAsyncLifetime
 
     private async Task<JsonObject> PutAsync(string key, long lease)
     {
-        await CallAsync($"PUT /v1/kv/{key}?lease={lease}", "", EtcdMethods.Put, new PutRequest { Key = Bytes(key), Lease = lease });
+        await CallAsync(
+            $"PUT /v1/kv/{key}?lease={lease}",
+            "",
+            EtcdMethods.Put,
+            new PutRequest { Key = Bytes(key), Lease = lease }
+        );
         string outcome = May(key) ? OutcomeFor(lease, NoLease) : Forbidden;
         if (outcome == "ok")
         {
             _history.Add(new(_history[^1]) { [key] = lease });
         }
 
-        return new() { ["lease"] = $"{lease}", ["key"] = key, ["write"] = true, ["outcome"] = outcome, ["revision"] = Revision };
+        return new()
+        {
+            ["lease"] = $"{lease}",
+            ["key"] = key,
+            ["write"] = true,
+            ["outcome"] = outcome,
+            ["revision"] = Revision,
+        };
     }
 
     private async Task<JsonObject> GetAsync(string key, long lease)
     {
         int at = _random.Next(1, Revision + 1);
-        await CallAsync($"GET /v1/kv/{key}?at={at}", null, EtcdMethods.Range, new RangeRequest { Key = Bytes(key), Revision = at });
+        await CallAsync(
+            $"GET /v1/kv/{key}?at={at}",
+            null,
+            EtcdMethods.Range,
+            new RangeRequest { Key = Bytes(key), Revision = at }
+        );
         string outcome = _protocol == Protocol.Http && !_history[at].ContainsKey(key) ? "key-not-found" : "ok";
-        return new() { ["key"] = key, ["outcome"] = May(key) ? outcome : Forbidden, ["revision"] = at };
+        return new()
+        {
+            ["key"] = key,
+            ["outcome"] = May(key) ? outcome : Forbidden,
+            ["revision"] = at,
+        };
     }
 
     private async Task<JsonObject> DeleteAsync(string key, long lease)
     {
-        await CallAsync($"DELETE /v1/kv/{key}", null, EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes(key) });
+        await CallAsync(
+            $"DELETE /v1/kv/{key}",
+            null,
+            EtcdMethods.DeleteRange,
+            new DeleteRangeRequest { Key = Bytes(key) }
+        );
         Delete(May(key) ? [key] : []);
-        return new() { ["key"] = key, ["write"] = true, ["outcome"] = May(key) ? "ok" : Forbidden, ["revision"] = Revision };
+        return new()
+        {
+            ["key"] = key,
+            ["write"] = true,
+            ["outcome"] = May(key) ? "ok" : Forbidden,
+            ["revision"] = Revision,
+        };
     }
 
     private async Task<JsonObject> GrantAsync(string key, long lease)
     {
-        await CallAsync("POST /v1/leases", $$"""{"id":"{{lease}}","ttl":"1h"}""", EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = lease, Ttl = 3600 });
+        await CallAsync(
+            "POST /v1/leases",
+            $$"""{"id":"{{lease}}","ttl":"1h"}""",
+            EtcdMethods.LeaseGrant,
+            new LeaseGrantRequest { Id = lease, Ttl = 3600 }
+        );
         string exists = _protocol == Protocol.Http ? "lease-exists" : "etcdserver: lease already exists";
-        return new() { ["lease"] = $"{lease}", ["outcome"] = _leases.Add(lease) ? "ok" : exists, ["revision"] = Revision };
+        return new()
+        {
+            ["lease"] = $"{lease}",
+            ["outcome"] = _leases.Add(lease) ? "ok" : exists,
+            ["revision"] = Revision,
+        };
     }
 
     private async Task<JsonObject> RenewAsync(string key, long lease)
     {
-        await CallAsync($"POST /v1/leases/{lease}/keepalive", null, EtcdMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { Id = lease });
+        await CallAsync(
+            $"POST /v1/leases/{lease}/keepalive",
+            null,
+            EtcdMethods.LeaseKeepAlive,
+            new LeaseKeepAliveRequest { Id = lease }
+        );
         return new() { ["lease"] = $"{lease}", ["outcome"] = OutcomeFor(lease, "lease-not-found") };
     }
 
     private async Task<JsonObject> RevokeAsync(string key, long lease)
     {
-        await CallAsync($"DELETE /v1/leases/{lease}", null, EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
+        await CallAsync(
+            $"DELETE /v1/leases/{lease}",
+            null,
+            EtcdMethods.LeaseRevoke,
+            new LeaseRevokeRequest { Id = lease }
+        );
         string outcome = OutcomeFor(lease, NoLease);
         string[] deleted = outcome == "ok" && _leases.Remove(lease) ? KeysOf(lease) : [];
         Delete(deleted);
@@ -253,20 +363,38 @@ public sealed class AuditModelTests : IAsyncLifetime
         string body = $$"""{"roles":[{{string.Join(',', _roles[tenant].Select(name => $"\"{name}\""))}}]}""";
         if (isGranted)
         {
-            await CallAsync(line, body, EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = tenant, Role = role });
+            await CallAsync(
+                line,
+                body,
+                EtcdMethods.UserGrantRole,
+                new UserGrantRoleRequest { User = tenant, Role = role }
+            );
         }
         else
         {
-            await CallAsync(line, body, EtcdMethods.UserRevokeRole, new UserRevokeRoleRequest { Name = tenant, Role = role });
+            await CallAsync(
+                line,
+                body,
+                EtcdMethods.UserRevokeRole,
+                new UserRevokeRoleRequest { Name = tenant, Role = role }
+            );
         }
 
         string field = isGranted ? "granted" : "revoked";
-        return new() { ["about"] = tenant, ["kind"] = "user", [field] = new JsonArray(role), ["outcome"] = "ok", ["revision"] = Revision };
+        return new()
+        {
+            ["about"] = tenant,
+            ["kind"] = "user",
+            [field] = new JsonArray(role),
+            ["outcome"] = "ok",
+            ["revision"] = Revision,
+        };
     }
 
     private bool May(string key) => _roles[_user].Contains(key.Split('/')[0]);
 
-    private string[] KeysOf(long lease) => [.. _history[^1].Where(item => item.Value == lease).Select(item => item.Key)];
+    private string[] KeysOf(long lease) =>
+        [.. _history[^1].Where(item => item.Value == lease).Select(item => item.Key)];
 
     private string OutcomeFor(long lease, string ifMissing)
     {
@@ -287,7 +415,12 @@ public sealed class AuditModelTests : IAsyncLifetime
     }
 
     /// <summary>Sends either the HTTP request or etcd's, and ignores the response.</summary>
-    private async Task CallAsync<TRequest, TResponse>(string line, string? body, Method<TRequest, TResponse> method, TRequest request)
+    private async Task CallAsync<TRequest, TResponse>(
+        string line,
+        string? body,
+        Method<TRequest, TResponse> method,
+        TRequest request
+    )
         where TRequest : class
         where TResponse : class
     {
@@ -299,7 +432,10 @@ public sealed class AuditModelTests : IAsyncLifetime
         {
             ArrayBufferWriter<byte> json = new();
             EtcdJson.Write(json, request);
-            string path = MappedRoute.Of(_server).First(route => route.Etcd?.Method.FullName == method.FullName).Etcd!.JsonPaths[0];
+            string path = MappedRoute
+                .Of(_server)
+                .First(route => route.Etcd?.Method.FullName == method.FullName)
+                .Etcd!.JsonPaths[0];
             await SendAsync($"POST /v3{path}", Encoding.UTF8.GetString(json.WrittenSpan));
         }
         else if (method.Type == MethodType.Unary)
@@ -315,7 +451,8 @@ public sealed class AuditModelTests : IAsyncLifetime
         }
     }
 
-    private Task<int> SendAsync(string line, string? body = null) => Accounts.StatusAsync(_server.Client, _tokens[_user], line, body);
+    private Task<int> SendAsync(string line, string? body = null) =>
+        Accounts.StatusAsync(_server.Client, _tokens[_user], line, body);
 
     private Task AssertLineAsync(string expected) => AssertLineAsync(JsonNode.Parse(expected)!.AsObject());
 
@@ -328,16 +465,19 @@ public sealed class AuditModelTests : IAsyncLifetime
             expected[field] = (string?)line[field];
         }
 
-        Assert.True(JsonNode.DeepEquals(expected, line), $"expected {expected.ToJsonString()}\nbut found {line.ToJsonString()}");
+        Assert.True(
+            JsonNode.DeepEquals(expected, line),
+            $"expected {expected.ToJsonString()}\nbut found {line.ToJsonString()}"
+        );
     }
 
-    /// <summary>Skips the lines of all requests so far. A connection's next request begins after the line of its last one.</summary>
+    /// <summary>
+    /// Skips the lines of all requests so far. A connection's next request begins after the line of its last one.
+    /// </summary>
     private async Task SkipLinesAsync()
     {
         await SendAsync("GET /v1/events");
-        while ((string?)(await NextLineAsync())["action"] != "GET /v1/events")
-        {
-        }
+        while ((string?)(await NextLineAsync())["action"] != "GET /v1/events") { }
     }
 
     private async Task<JsonObject> NextLineAsync()

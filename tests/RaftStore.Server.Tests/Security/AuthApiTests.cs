@@ -7,8 +7,10 @@ using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Security;
 
-/// <summary>Users, roles, tokens and logins. <see cref="Service.PermissionTests"/> tests who gets through to what. The tests share a node, and each has users
-/// of its own.</summary>
+/// <summary>
+/// Users, roles, tokens and logins. <see cref="Service.PermissionTests"/> tests who gets through to what. The tests
+/// share a node, and each has users of its own.
+/// </summary>
 public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApiTests.Node>, IAsyncLifetime
 {
     private const string Root = "Basic root:secret";
@@ -17,14 +19,18 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
 
     private TestServer Server => node.Server!;
 
-    public async ValueTask InitializeAsync() => await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"hers","roles":["app"]}""", Root);
+    public async ValueTask InitializeAsync() =>
+        await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"hers","roles":["app"]}""", Root);
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Fact]
     public async Task Login_RightPassword_GivesATokenUntilThePasswordChanges()
     {
-        string token = "Bearer " + (string)(await DoneAsync("POST", "/v1/auth/login", $$"""{"user":"{{_ada}}","password":"hers"}"""))["token"]!;
+        string token =
+            "Bearer "
+            + (string)
+                (await DoneAsync("POST", "/v1/auth/login", $$"""{"user":"{{_ada}}","password":"hers"}"""))["token"]!;
         Assert.Equal(200, await AskAsync("PUT", "/v1/kv/app/x", "1", token));
         Assert.Equal(403, await AskAsync("PUT", "/v1/kv/other", "1", token));
 
@@ -68,13 +74,21 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     [Fact]
     public async Task Token_OfAMachine_IsShownOnceAndCanBeTakenBack()
     {
-        JsonNode made = await DoneAsync("POST", "/v1/auth/tokens", """{"name":"ci","roles":["app"],"ttl":"1h"}""", Root);
+        JsonNode made = await DoneAsync(
+            "POST",
+            "/v1/auth/tokens",
+            """{"name":"ci","roles":["app"],"ttl":"1h"}""",
+            Root
+        );
         string token = "Bearer " + (string)made["token"]!;
         Assert.Equal(200, await AskAsync("PUT", "/v1/kv/app/x", "1", token));
         Assert.Equal(409, await AskAsync("POST", "/v1/auth/tokens", """{"name":"ci","roles":[]}""", Root));
 
         JsonNode listed = Assert.Single((await DoneAsync("GET", "/v1/auth/tokens", null, Root))["tokens"]!.AsArray())!;
-        Assert.Equal(("ci", (string?)made["expires"], null), ((string?)listed["name"], (string?)listed["expires"], listed["token"]));
+        Assert.Equal(
+            ("ci", (string?)made["expires"], null),
+            ((string?)listed["name"], (string?)listed["expires"], listed["token"])
+        );
         await DoneAsync("DELETE", "/v1/auth/tokens/ci", null, Root);
         Assert.Equal(401, await AskAsync("PUT", "/v1/kv/app/x", "1", token));
         Assert.Equal(404, await AskAsync("DELETE", "/v1/auth/tokens/ci", null, Root));
@@ -122,7 +136,10 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         string ada = $"Basic {_ada}:hers";
 
         Assert.Equal(403, await AskAsync("PUT", "/v1/auth/users/root", """{"password":"mine"}""", ada));
-        Assert.Equal(403, await AskAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new","roles":["root"]}""", ada));
+        Assert.Equal(
+            403,
+            await AskAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new","roles":["root"]}""", ada)
+        );
         Assert.Equal(403, await AskAsync("DELETE", $"/v1/auth/users/{_ada}", null, ada));
         Assert.Equal(200, await AskAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new"}""", ada));
 
@@ -137,7 +154,10 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         JsonNode held = await DoneAsync("POST", $"/v1/locks/app/{_ada}", """{"ttl":"60s"}""", Root);
         Assert.Equal(200, await AskAsync("PUT", $"/v1/kv/other/{_ada}?lease={(string)held["lease"]!}", "1", Root));
 
-        Assert.Equal(403, await AskAsync("DELETE", $"/v1/locks/app/{_ada}?token={(long)held["token"]!}", null, $"Basic {_ada}:hers"));
+        Assert.Equal(
+            403,
+            await AskAsync("DELETE", $"/v1/locks/app/{_ada}?token={(long)held["token"]!}", null, $"Basic {_ada}:hers")
+        );
 
         Assert.Equal(200, await AskAsync("GET", $"/v1/kv/other/{_ada}", null, Root));
     }
@@ -161,7 +181,8 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(200, await AskAsync("DELETE", $"/v1/kv/other/{hers}", null, Root));
         Assert.Equal(200, await AskAsync("DELETE", $"/v1/leases/{hers}", null, $"Basic {_ada}:hers"));
 
-        async Task<string> LeaseAsync(string credentials) => (string)(await DoneAsync("POST", "/v1/leases", """{"ttl":"60s"}""", credentials))["id"]!;
+        async Task<string> LeaseAsync(string credentials) =>
+            (string)(await DoneAsync("POST", "/v1/leases", """{"ttl":"60s"}""", credentials))["id"]!;
     }
 
     [Theory]
@@ -193,9 +214,16 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     [Fact]
     public async Task KeepAlive_OneLeaseIsForbidden_RenewsTheOthers()
     {
-        string[] renewals = [await HoldAsync("leases", "other/kept", Root), await HoldAsync("leases", "app/kept", Root)];
+        string[] renewals =
+        [
+            await HoldAsync("leases", "other/kept", Root),
+            await HoldAsync("leases", "app/kept", Root),
+        ];
         using EtcdCaller etcd = new(Server.BaseAddress);
-        using var stream = etcd.Open(EtcdMethods.LeaseKeepAlive, new Metadata { { "authorization", Header($"Basic {_ada}:hers").ToString() } });
+        using var stream = etcd.Open(
+            EtcdMethods.LeaseKeepAlive,
+            new Metadata { { "authorization", Header($"Basic {_ada}:hers").ToString() } }
+        );
 
         foreach (string renewal in renewals)
         {
@@ -209,11 +237,18 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     public async Task Lock_OfSomebodyWhoLosesTheRight_GoesToTheNext()
     {
         string name = $"app-{_ada}";
-        await DoneAsync("PUT", $"/v1/auth/roles/{name}", $$"""{"permissions":[{"prefix":"{{name}}","access":"readwrite"}]}""", Root);
+        await DoneAsync(
+            "PUT",
+            $"/v1/auth/roles/{name}",
+            $$"""{"permissions":[{"prefix":"{{name}}","access":"readwrite"}]}""",
+            Root
+        );
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", $$"""{"roles":["{{name}}"]}""", Root);
         string held = (string)(await DoneAsync("POST", $"/v1/locks/{name}", "{}", Root))["token"]!.ToString();
         Task<int> waiting = AskAsync("POST", $"/v1/locks/{name}", """{"wait":"60s"}""", $"Basic {_ada}:hers");
-        await Eventually.HoldsAsync("she waits", async () => (int)(await DoneAsync("GET", $"/v1/locks/{name}", null, Root))["waiting"]! == 1);
+        await Eventually.HoldsAsync("she waits", async () =>
+            (int)(await DoneAsync("GET", $"/v1/locks/{name}", null, Root))["waiting"]! == 1
+        );
 
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
         await DoneAsync("DELETE", $"/v1/locks/{name}?token={held}", null, Root);
@@ -236,7 +271,10 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(Role.ReplaceLineEndings(""), shown.ToJsonString());
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":["app","x"]}""", Root);
         await DoneAsync("DELETE", "/v1/auth/roles/x", null, Root);
-        Assert.Equal("""["app"]""", (await DoneAsync("GET", $"/v1/auth/users/{_ada}", null, Root))["roles"]!.ToJsonString());
+        Assert.Equal(
+            """["app"]""",
+            (await DoneAsync("GET", $"/v1/auth/users/{_ada}", null, Root))["roles"]!.ToJsonString()
+        );
     }
 
     [Fact]
@@ -244,15 +282,26 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     {
         using HttpRequestMessage request = new(HttpMethod.Get, new Uri(Server.BaseAddress, "/v1/watch?prefix=app/"));
         request.Headers.Authorization = Header($"Basic {_ada}:hers");
-        using HttpResponseMessage watch = await Server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage watch = await Server.Client.SendAsync(
+            request,
+            HttpCompletionOption.ResponseHeadersRead
+        );
         using StreamReader lines = new(await watch.Content.ReadAsStreamAsync());
         using EtcdCaller etcd = new(Server.BaseAddress);
-        string token = (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!;
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch, new Metadata { { "token", token } });
+        string token = (
+            await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })
+        ).Token!;
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(
+            EtcdMethods.Watch,
+            new Metadata { { "token", token } }
+        );
         await stream.CreateAsync(new WatchCreateRequest { Key = "app/x"u8.ToArray() });
         await stream.NextAsync();
         await stream.CreateAsync(new WatchCreateRequest { Key = "other"u8.ToArray() });
-        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await stream.NextAsync()).CancelReason);
+        Assert.Equal(
+            "rpc error: code = PermissionDenied desc = etcdserver: permission denied",
+            (await stream.NextAsync()).CancelReason
+        );
 
         // Both watches must deliver this change first, because they send nothing after the permission has ended.
         await DoneAsync("PUT", "/v1/kv/app/x", "seen", Root);
@@ -267,7 +316,10 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
         await DoneAsync("PUT", "/v1/kv/app/x", "unseen", Root);
 
-        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await stream.NextAsync()).CancelReason);
+        Assert.Equal(
+            "rpc error: code = PermissionDenied desc = etcdserver: permission denied",
+            (await stream.NextAsync()).CancelReason
+        );
         string read = await lines.ReadToEndAsync();
         Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read);
     }
@@ -301,13 +353,21 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     private static AuthenticationHeaderValue Header(string credentials)
     {
         string[] parts = credentials.Split(' ');
-        return new AuthenticationHeaderValue(parts[0], parts[0] == "Basic" ? Convert.ToBase64String(Encoding.UTF8.GetBytes(parts[1])) : parts[1]);
+        return new AuthenticationHeaderValue(
+            parts[0],
+            parts[0] == "Basic" ? Convert.ToBase64String(Encoding.UTF8.GetBytes(parts[1])) : parts[1]
+        );
     }
 
     /// <summary>Makes something with a lease, and returns the target that renews it.</summary>
     private async Task<string> HoldAsync(string made, string? key, string credentials)
     {
-        JsonNode held = await DoneAsync("POST", $"/v1/{made}", made == "sessions" ? null : """{"ttl":"10m"}""", credentials);
+        JsonNode held = await DoneAsync(
+            "POST",
+            $"/v1/{made}",
+            made == "sessions" ? null : """{"ttl":"10m"}""",
+            credentials
+        );
         string lease = (string)(held["lease"] ?? held["id"])!;
         if (key is not null)
         {
@@ -353,11 +413,13 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         public async ValueTask InitializeAsync()
         {
             Server = await TestServer.StartReadyAsync();
-            foreach ((string target, string body) in new[]
-            {
-                ("/v1/auth/users/root", """{"password":"secret","roles":["root"]}"""),
-                ("/v1/auth/roles/app", """{"permissions":[{"prefix":"app/","access":"readwrite"}]}"""),
-            })
+            foreach (
+                (string target, string body) in new[]
+                {
+                    ("/v1/auth/users/root", """{"password":"secret","roles":["root"]}"""),
+                    ("/v1/auth/roles/app", """{"permissions":[{"prefix":"app/","access":"readwrite"}]}"""),
+                }
+            )
             {
                 using StringContent content = new(body, Encoding.UTF8, "application/json");
                 (await Server.Client.PutAsync(target, content)).EnsureSuccessStatusCode();

@@ -9,7 +9,8 @@ namespace RaftStore.Server.Tests.Security;
 /// <summary>A renewed certificate is used only if the other side would take it.</summary>
 public sealed class CertificateChecksTests : IDisposable
 {
-    private const string ServerAuth = "1.3.6.1.5.5.7.3.1", ClientAuth = "1.3.6.1.5.5.7.3.2";
+    private const string ServerAuth = "1.3.6.1.5.5.7.3.1",
+        ClientAuth = "1.3.6.1.5.5.7.3.2";
 
     private static readonly ServerSettings Node = new()
     {
@@ -40,7 +41,13 @@ public sealed class CertificateChecksTests : IDisposable
         using TlsFiles files = Open(isForPeers);
         TlsCredentials old = files.Current;
 
-        _ca.IssueFiles("node", host, extensions: onlyUsage is null ? [] : [new X509EnhancedKeyUsageExtension([new Oid(onlyUsage)], critical: false)]);
+        _ca.IssueFiles(
+            "node",
+            host,
+            extensions: onlyUsage is null
+                ? []
+                : [new X509EnhancedKeyUsageExtension([new Oid(onlyUsage)], critical: false)]
+        );
         files.Reload();
 
         Assert.Equal(reason is not null, ReferenceEquals(old, files.Current));
@@ -61,17 +68,33 @@ public sealed class CertificateChecksTests : IDisposable
         File.AppendAllText(_ca.CaFile, "\n" + File.ReadAllText(next.CaFile));
         files.Reload();
 
-        Assert.Equal("next", files.Current.Certificate.TargetCertificate.GetNameInfo(X509NameType.SimpleName, forIssuer: true));
+        Assert.Equal(
+            "next",
+            files.Current.Certificate.TargetCertificate.GetNameInfo(X509NameType.SimpleName, forIssuer: true)
+        );
     }
 
     // Authorities rotate their intermediates, and somebody deploys cert.pem instead of fullchain.pem.
     [Fact]
     public void Renewal_WithoutItsChain_IsRefused()
     {
-        using RaftStoreTestCertificates first = new("first", _ca), second = new("second", _ca);
-        (TlsPaths used, TlsPaths renewed) = (first.IssueFiles("node", "n1.store.test") with { Authorities = null }, second.IssueFiles("node", "n1.store.test"));
+        using RaftStoreTestCertificates first = new("first", _ca),
+            second = new("second", _ca);
+        (TlsPaths used, TlsPaths renewed) = (
+            first.IssueFiles("node", "n1.store.test") with
+            {
+                Authorities = null,
+            },
+            second.IssueFiles("node", "n1.store.test")
+        );
         File.AppendAllText(used.Certificate, "\n" + File.ReadAllText(first.CaFile));
-        using TlsFiles files = new(used, "clients", (next, current) => CertificateChecks.ForClients(next, current, Node), Supervisors.Strict(), _log);
+        using TlsFiles files = new(
+            used,
+            "clients",
+            (next, current) => CertificateChecks.ForClients(next, current, Node),
+            Supervisors.Strict(),
+            _log
+        );
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
@@ -84,15 +107,25 @@ public sealed class CertificateChecksTests : IDisposable
     [InlineData("1.3.132.0.10", "P-256")]
     [InlineData("1.3.132.0.34", "self-signed")]
     [InlineData("1.3.132.0.34", "digitalSignature", X509KeyUsageFlags.CrlSign)]
-    public void Renewal_WithAnOddKeyOrSelfSigned_IsRefused(string curve, string reason, X509KeyUsageFlags usage = X509KeyUsageFlags.DigitalSignature)
+    public void Renewal_WithAnOddKeyOrSelfSigned_IsRefused(
+        string curve,
+        string reason,
+        X509KeyUsageFlags usage = X509KeyUsageFlags.DigitalSignature
+    )
     {
         using TlsFiles files = Open(isForPeers: false);
         using var key = ECDsa.Create(ECCurve.CreateFromValue(curve));
-        CertificateRequest request = new("CN=n1", key, HashAlgorithmName.SHA256) { CertificateExtensions = { new X509KeyUsageExtension(usage, true) } };
+        CertificateRequest request = new("CN=n1", key, HashAlgorithmName.SHA256)
+        {
+            CertificateExtensions = { new X509KeyUsageExtension(usage, true) },
+        };
         using X509Certificate2 made = request.CreateSelfSigned(DateTime.Now, DateTime.Now.AddDays(1));
 
         IEnumerable<string> faults = CertificateChecks.ForClients(
-            TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), null), files.Current, Node);
+            TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), null),
+            files.Current,
+            Node
+        );
 
         Assert.Contains(reason, faults.First());
     }
@@ -105,8 +138,14 @@ public sealed class CertificateChecksTests : IDisposable
     {
         using TlsFiles files = Open(isForPeers: false);
         using RaftStoreTestCertificates issuing = new("issuing", _ca, days);
-        (TlsPaths used, TlsPaths renewed) = (_ca.IssueFiles("node", "n1.store.test"), issuing.IssueFiles("node", "n1.store.test"));
-        File.WriteAllText(used.Certificate, $"{File.ReadAllText(renewed.Certificate)}\n{(hasChain ? File.ReadAllText(issuing.CaFile) : "")}");
+        (TlsPaths used, TlsPaths renewed) = (
+            _ca.IssueFiles("node", "n1.store.test"),
+            issuing.IssueFiles("node", "n1.store.test")
+        );
+        File.WriteAllText(
+            used.Certificate,
+            $"{File.ReadAllText(renewed.Certificate)}\n{(hasChain ? File.ReadAllText(issuing.CaFile) : "")}"
+        );
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
         files.Reload();
@@ -119,12 +158,23 @@ public sealed class CertificateChecksTests : IDisposable
     public void Certificate_SignedWithSha1_IsRefusedOnBothPorts()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        using X509Certificate2 made = new CertificateRequest("CN=n1", key, HashAlgorithmName.SHA1)
-            .Create(new X500DistinguishedName("CN=old"), new Sha1Signer(key), DateTime.Now, DateTime.Now.AddDays(1), [1]);
-        var read = TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), File.ReadAllText(_ca.CaFile));
+        using X509Certificate2 made = new CertificateRequest("CN=n1", key, HashAlgorithmName.SHA1).Create(
+            new X500DistinguishedName("CN=old"),
+            new Sha1Signer(key),
+            DateTime.Now,
+            DateTime.Now.AddDays(1),
+            [1]
+        );
+        var read = TlsCredentials.Read(
+            made.ExportCertificatePem(),
+            key.ExportPkcs8PrivateKeyPem(),
+            File.ReadAllText(_ca.CaFile)
+        );
 
-        Assert.All([CertificateChecks.ForPeers(read, Node), CertificateChecks.ForClients(read, current: null, Node)],
-            faults => Assert.Contains(faults, fault => fault.Contains("SHA-256")));
+        Assert.All(
+            [CertificateChecks.ForPeers(read, Node), CertificateChecks.ForClients(read, current: null, Node)],
+            faults => Assert.Contains(faults, fault => fault.Contains("SHA-256"))
+        );
     }
 
     [Fact]
@@ -135,20 +185,36 @@ public sealed class CertificateChecksTests : IDisposable
         Assert.Contains(_ca.CaFile, Error());
 
         using var key = ECDsa.Create();
-        File.WriteAllText(paths.Key, key.ExportEncryptedPkcs8PrivateKeyPem("secret", new(PbeEncryptionAlgorithm.Aes128Cbc, HashAlgorithmName.SHA256, 1)));
+        File.WriteAllText(
+            paths.Key,
+            key.ExportEncryptedPkcs8PrivateKeyPem(
+                "secret",
+                new(PbeEncryptionAlgorithm.Aes128Cbc, HashAlgorithmName.SHA256, 1)
+            )
+        );
         Assert.Contains("remove the password", Error());
 
-        string Error() => Assert.Throws<SettingsException>(() => new TlsFiles(paths, "test", (_, _) => [], Supervisors.Strict(), _log)).Message;
+        string Error() =>
+            Assert
+                .Throws<SettingsException>(() => new TlsFiles(paths, "test", (_, _) => [], Supervisors.Strict(), _log))
+                .Message;
     }
 
-    private TlsFiles Open(bool isForPeers) => new(_ca.IssueFiles("node", "n1.store.test"), "test",
-        (next, current) => isForPeers ? CertificateChecks.ForPeers(next, Node) : CertificateChecks.ForClients(next, current, Node),
-        Supervisors.Strict(), _log);
+    private TlsFiles Open(bool isForPeers) =>
+        new(
+            _ca.IssueFiles("node", "n1.store.test"),
+            "test",
+            (next, current) =>
+                isForPeers ? CertificateChecks.ForPeers(next, Node) : CertificateChecks.ForClients(next, current, Node),
+            Supervisors.Strict(),
+            _log
+        );
 
     /// <summary>.NET's own signers refuse SHA-1.</summary>
     private sealed class Sha1Signer(ECDsa key) : X509SignatureGenerator
     {
-        public override byte[] GetSignatureAlgorithmIdentifier(HashAlgorithmName hashAlgorithm) => Convert.FromHexString("300906072A8648CE3D0401");
+        public override byte[] GetSignatureAlgorithmIdentifier(HashAlgorithmName hashAlgorithm) =>
+            Convert.FromHexString("300906072A8648CE3D0401");
 
         public override byte[] SignData(byte[] data, HashAlgorithmName hashAlgorithm) =>
             key.SignData(data, hashAlgorithm, DSASignatureFormat.Rfc3279DerSequence);

@@ -34,11 +34,13 @@ public sealed class ClientTlsTests : IDisposable
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         using HttpClient client = Client(server);
 
-        using HttpResponseMessage response = await client.SendAsync(new HttpRequestMessage(HttpMethod.Get, "/livez")
-        {
-            Version = new Version(version),
-            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-        });
+        using HttpResponseMessage response = await client.SendAsync(
+            new HttpRequestMessage(HttpMethod.Get, "/livez")
+            {
+                Version = new Version(version),
+                VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            }
+        );
 
         Assert.Equal((HttpStatusCode.OK, version), (response.StatusCode, response.Version.ToString()));
     }
@@ -61,7 +63,10 @@ public sealed class ClientTlsTests : IDisposable
     public async Task ClientCertificate_Required_MustBeOfTheCa()
     {
         await using TestServer server = Start(
-            _ca.IssueFiles("server", "localhost"), ("tls-client-ca", _ca.CaFile), ("tls-client-auth", "required"));
+            _ca.IssueFiles("server", "localhost"),
+            ("tls-client-ca", _ca.CaFile),
+            ("tls-client-auth", "required")
+        );
         using RaftStoreTestCertificates foreign = new("test");
         using HttpClient known = Client(server, _ca.IssueFiles("me", "me"));
         using HttpClient unknown = Client(server, foreign.IssueFiles("me", "me"));
@@ -74,11 +79,12 @@ public sealed class ClientTlsTests : IDisposable
         await IsRefusedAsync(nobody, "certificate is missing");
 
         // Not every refusal is logged.
-        Task IsRefusedAsync(HttpClient client, string reason) => Eventually.HoldsAsync($"the log says '{reason}'", async () =>
-        {
-            await Assert.ThrowsAnyAsync<HttpRequestException>(() => client.GetStringAsync("/livez"));
-            return _log.Lines.Any(line => line.Contains(reason));
-        });
+        Task IsRefusedAsync(HttpClient client, string reason) =>
+            Eventually.HoldsAsync($"the log says '{reason}'", async () =>
+            {
+                await Assert.ThrowsAnyAsync<HttpRequestException>(() => client.GetStringAsync("/livez"));
+                return _log.Lines.Any(line => line.Contains(reason));
+            });
     }
 
     // cert-manager and others issue certificates with an empty subject (nats-io/nats-server issue 8099).
@@ -87,7 +93,9 @@ public sealed class ClientTlsTests : IDisposable
     {
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"), ("tls-client-ca", _ca.CaFile));
         using HttpClient anonymous = Client(server);
-        await Eventually.HoldsAsync("the node is ready", async () => (await anonymous.GetAsync("/readyz")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the node is ready", async () =>
+            (await anonymous.GetAsync("/readyz")).IsSuccessStatusCode
+        );
         Accounts accounts = await Accounts.EnableAsync(anonymous);
         await accounts.AsRootAsync("PUT /v1/auth/users/web.shop", """{"roles":["ada"]}""");
         await accounts.AsRootAsync("PUT /v1/auth/users/job.shop", """{"roles":["bob"]}""");
@@ -102,7 +110,9 @@ public sealed class ClientTlsTests : IDisposable
         // A password shuts such a certificate out, also from what it has open.
         using X509Certificate2 web = _ca.IssueWithSubject("", ["web.shop"]);
         using HttpClient watcher = ClientOf(web);
-        using StreamReader watch = new(await watcher.GetStreamAsync(new Uri(anonymous.BaseAddress!, "/v1/watch?prefix=ada/")));
+        using StreamReader watch = new(
+            await watcher.GetStreamAsync(new Uri(anonymous.BaseAddress!, "/v1/watch?prefix=ada/"))
+        );
         await accounts.AsRootAsync("PUT /v1/auth/users/web.shop", """{"password":"a new one"}""");
         await accounts.AsRootAsync("PUT /v1/kv/ada/k", "v");
         Assert.DoesNotContain("put", await watch.ReadToEndAsync().WaitAsync(Eventually.Deadline));
@@ -110,40 +120,78 @@ public sealed class ClientTlsTests : IDisposable
         HttpClient ClientOf(X509Certificate2 certificate)
         {
             var context = SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
-            return new HttpClient(new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = _ca.Policy, ClientCertificateContext = context } });
+            return new HttpClient(
+                new SocketsHttpHandler
+                {
+                    SslOptions = { CertificateChainPolicy = _ca.Policy, ClientCertificateContext = context },
+                }
+            );
         }
 
         async Task<HttpStatusCode> PutAsync(string subject, params string[] hosts)
         {
             using X509Certificate2 certificate = _ca.IssueWithSubject(subject, hosts);
             using HttpClient client = ClientOf(certificate);
-            using HttpResponseMessage response = await client.PutAsync(new Uri(anonymous.BaseAddress!, "/v1/kv/ada/k"), content: null);
+            using HttpResponseMessage response = await client.PutAsync(
+                new Uri(anonymous.BaseAddress!, "/v1/kv/ada/k"),
+                content: null
+            );
             return response.StatusCode;
         }
     }
 
-    // Only the program applies OpenSslDefaults. A session that was resumed would lack the intermediate CA, and be refused.
+    // Only the program applies OpenSslDefaults. A session that was resumed would lack the intermediate CA, and be
+    // refused.
     [Fact]
     public async Task ClientCertificate_OfAnIntermediateCa_IsAcceptedOnEveryConnectionToTheProgram()
     {
         using RaftStoreTestCertificates intermediate = new("intermediate", _ca);
         (TlsPaths node, TlsPaths own) = (_ca.IssueFiles("server", "localhost"), intermediate.IssueFiles("me", "me"));
         var chain = SslStreamCertificateContext.Create(
-            X509Certificate2.CreateFromPemFile(own.Certificate, own.Key), [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaFile)], offline: true);
+            X509Certificate2.CreateFromPemFile(own.Certificate, own.Key),
+            [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaFile)],
+            offline: true
+        );
         int port = Ports.Next();
-        using ServerProcess program = ServerProcess.Start(
-        [
-            "--data", _ca.CaFile + ".data", "--listen", $"https://127.0.0.1:{port}", "--peer-listen", $"127.0.0.1:{Ports.Next()}",
-            "--tls-cert", node.Certificate, "--tls-key", node.Key, "--tls-client-ca", _ca.CaFile, "--tls-client-auth", "required",
+        using ServerProcess program = ServerProcess.Start([
+            "--data",
+            _ca.CaFile + ".data",
+            "--listen",
+            $"https://127.0.0.1:{port}",
+            "--peer-listen",
+            $"127.0.0.1:{Ports.Next()}",
+            "--tls-cert",
+            node.Certificate,
+            "--tls-key",
+            node.Key,
+            "--tls-client-ca",
+            _ca.CaFile,
+            "--tls-client-auth",
+            "required",
         ]);
         await program.PrintsAsync("Serving clients");
 
-        foreach (SslProtocols protocol in new[] { SslProtocols.Tls12, SslProtocols.Tls12, SslProtocols.Tls13, SslProtocols.Tls13 })
-        {
-            using HttpClient client = new(new SocketsHttpHandler
+        foreach (
+            SslProtocols protocol in new[]
             {
-                SslOptions = { CertificateChainPolicy = _ca.Policy, ClientCertificateContext = chain, EnabledSslProtocols = protocol },
-            });
+                SslProtocols.Tls12,
+                SslProtocols.Tls12,
+                SslProtocols.Tls13,
+                SslProtocols.Tls13,
+            }
+        )
+        {
+            using HttpClient client = new(
+                new SocketsHttpHandler
+                {
+                    SslOptions =
+                    {
+                        CertificateChainPolicy = _ca.Policy,
+                        ClientCertificateContext = chain,
+                        EnabledSslProtocols = protocol,
+                    },
+                }
+            );
             Assert.Equal(HttpStatusCode.OK, (await client.GetAsync($"https://localhost:{port}/livez")).StatusCode);
         }
     }
@@ -153,10 +201,16 @@ public sealed class ClientTlsTests : IDisposable
     {
         using RaftStoreTestCertificates old = new("old");
         await File.AppendAllTextAsync(old.CaFile, "\n" + await File.ReadAllTextAsync(_ca.CaFile));
-        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"), ("tls-client-ca", old.CaFile), ("request-timeout", "5s"));
+        await using TestServer server = Start(
+            _ca.IssueFiles("server", "localhost"),
+            ("tls-client-ca", old.CaFile),
+            ("request-timeout", "5s")
+        );
         using HttpClient leaving = Client(server, old.IssueFiles("me", "me"));
         using HttpClient staying = Client(server, _ca.IssueFiles("me", "me"));
-        await Eventually.HoldsAsync("the node is ready", async () => (await staying.GetAsync("/readyz")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the node is ready", async () =>
+            (await staying.GetAsync("/readyz")).IsSuccessStatusCode
+        );
         using StreamReader ended = new(await leaving.GetStreamAsync("/v1/watch?key=k"));
         using StreamReader open = new(await staying.GetStreamAsync("/v1/watch?key=k"));
 
@@ -191,12 +245,14 @@ public sealed class ClientTlsTests : IDisposable
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         using TcpClient connection = new("127.0.0.1", server.BaseAddress.Port);
         await using SslStream tls = new(connection.GetStream());
-        await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
-        {
-            TargetHost = "localhost",
-            CertificateChainPolicy = _ca.Policy,
-            ApplicationProtocols = [SslApplicationProtocol.Http2],
-        });
+        await tls.AuthenticateAsClientAsync(
+            new SslClientAuthenticationOptions
+            {
+                TargetHost = "localhost",
+                CertificateChainPolicy = _ca.Policy,
+                ApplicationProtocols = [SslApplicationProtocol.Http2],
+            }
+        );
 
         await Connections.Http2FrameRateLimiterTests.AssertFloodIsClosedAsync(tls);
     }
@@ -218,7 +274,13 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public void Certificate_ReplacedByAnExpiredOne_Stays()
     {
-        using TlsFiles files = new(_ca.IssueFiles("server", "localhost"), "clients", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
+        using TlsFiles files = new(
+            _ca.IssueFiles("server", "localhost"),
+            "clients",
+            (_, _) => [],
+            Supervisors.Strict(),
+            NullLogger.Instance
+        );
         TlsCredentials valid = files.Current;
 
         _ca.IssueFiles("server", "localhost", isExpired: true);
@@ -252,7 +314,13 @@ public sealed class ClientTlsTests : IDisposable
     public void Certificate_LikelyToBeRefused_IsAProblem()
     {
         TlsPaths paths = _ca.IssueFiles("server", "localhost");
-        using TlsFiles faulty = new(paths, "clients", (_, _) => ["names another host"], Supervisors.Strict(), NullLogger.Instance);
+        using TlsFiles faulty = new(
+            paths,
+            "clients",
+            (_, _) => ["names another host"],
+            Supervisors.Strict(),
+            NullLogger.Instance
+        );
         using TlsFiles good = new(paths, "clients", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
 
         Assert.Equal("The certificate for clients names another host", faulty.DescribeProblem(DateTime.UtcNow));
@@ -264,7 +332,9 @@ public sealed class ClientTlsTests : IDisposable
     {
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         using HttpClient client = Client(server);
-        await Eventually.HoldsAsync("the node is ready", async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the node is ready", async () =>
+            (await client.GetAsync("/readyz")).IsSuccessStatusCode
+        );
 
         JsonNode certificate = (await client.GetAsync("/v1/status").JsonAsync())["certificates"]![0]!;
 
@@ -280,7 +350,9 @@ public sealed class ClientTlsTests : IDisposable
         await File.AppendAllTextAsync(paths.Certificate, "\n" + await File.ReadAllTextAsync(intermediate.CaFile));
         await using TestServer server = Start(paths);
         using HttpClient client = Client(server);
-        await Eventually.HoldsAsync("the node is ready", async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the node is ready", async () =>
+            (await client.GetAsync("/readyz")).IsSuccessStatusCode
+        );
 
         var expiry = (DateTime)(await client.GetAsync("/v1/status").JsonAsync())["certificates"]![0]!["caNotAfter"]!;
 
@@ -297,9 +369,16 @@ public sealed class ClientTlsTests : IDisposable
     {
         using RaftStoreTestCertificates other = new("other", days: 5);
         TlsPaths paths = _ca.IssueFiles("server", "localhost");
-        string caBundle = string.Join('\n', trusted.Split(' ').Select(name => File.ReadAllText((name == "own" ? _ca : other).CaFile)));
+        string caBundle = string.Join(
+            '\n',
+            trusted.Split(' ').Select(name => File.ReadAllText((name == "own" ? _ca : other).CaFile))
+        );
 
-        TlsCredentials read = TlsCredentials.Read(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), caBundle);
+        TlsCredentials read = TlsCredentials.Read(
+            File.ReadAllText(paths.Certificate),
+            File.ReadAllText(paths.Key),
+            caBundle
+        );
 
         Assert.InRange(read.CaNotAfter!.Value, DateTime.UtcNow.AddDays(days - 1), DateTime.UtcNow.AddDays(days + 1));
     }
@@ -310,7 +389,13 @@ public sealed class ClientTlsTests : IDisposable
         FakeTimeProvider time = new();
         bool fails = false;
         Supervisor supervisor = Supervisors.Reporting(_ => { }, time);
-        using TlsFiles files = new(_ca.IssueFiles("server", "localhost"), "clients", FindFaults, supervisor, NullLogger.Instance);
+        using TlsFiles files = new(
+            _ca.IssueFiles("server", "localhost"),
+            "clients",
+            FindFaults,
+            supervisor,
+            NullLogger.Instance
+        );
         TlsCredentials old = files.Current;
         _ca.IssueFiles("server", "localhost");
 
@@ -322,11 +407,15 @@ public sealed class ClientTlsTests : IDisposable
         time.Advance(TimeSpan.FromSeconds(2));
         Assert.NotSame(old, files.Current);
 
-        IEnumerable<string> FindFaults(TlsCredentials next, TlsCredentials? current) => fails ? throw new InvalidCastException() : [];
+        IEnumerable<string> FindFaults(TlsCredentials next, TlsCredentials? current) =>
+            fails ? throw new InvalidCastException() : [];
     }
 
     private TestServer Start(TlsPaths paths, params (string Name, string Value)[] settings) =>
-        TestServer.StartLogging(_log, [("listen", "https://127.0.0.1:0"), ("tls-cert", paths.Certificate), ("tls-key", paths.Key), .. settings]);
+        TestServer.StartLogging(
+            _log,
+            [("listen", "https://127.0.0.1:0"), ("tls-cert", paths.Certificate), ("tls-key", paths.Key), .. settings]
+        );
 
     private HttpClient Client(TestServer server, TlsPaths? own = null)
     {
@@ -334,7 +423,11 @@ public sealed class ClientTlsTests : IDisposable
         if (own is not null)
         {
             X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(own.Certificate, own.Key);
-            handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
+            handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(
+                certificate,
+                additionalCertificates: null,
+                offline: true
+            );
         }
 
         return new HttpClient(handler) { BaseAddress = new Uri($"https://localhost:{server.BaseAddress.Port}") };
@@ -346,7 +439,9 @@ public sealed class ClientTlsTests : IDisposable
         using TcpClient connection = new();
         await connection.ConnectAsync(IPAddress.Loopback, server.BaseAddress.Port);
         await using SslStream tls = new(connection.GetStream());
-        await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = "localhost", CertificateChainPolicy = _ca.Policy });
+        await tls.AuthenticateAsClientAsync(
+            new SslClientAuthenticationOptions { TargetHost = "localhost", CertificateChainPolicy = _ca.Policy }
+        );
         return tls.RemoteCertificate!.GetSerialNumberString();
     }
 }

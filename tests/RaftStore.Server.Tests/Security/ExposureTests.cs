@@ -27,9 +27,19 @@ public sealed class ExposureTests
 
         async Task<ProblemType?> RefusalAsync(ServerSettings settings, string from)
         {
-            DefaultHttpContext context = new() { Connection = { LocalIpAddress = IPAddress.Parse("10.0.0.1"), RemoteIpAddress = IPAddress.Parse(from) } };
-            RequestAuthenticator authenticator = new(server.Service<Authenticator>(), server.Service<Authorizer>(), settings);
-            ApiRequest request = new(RequestTarget.Parse("/v1/kv/k"), new EndpointPolicy { Permission = RequiredPermission.Keys });
+            DefaultHttpContext context = new()
+            {
+                Connection = { LocalIpAddress = IPAddress.Parse("10.0.0.1"), RemoteIpAddress = IPAddress.Parse(from) },
+            };
+            RequestAuthenticator authenticator = new(
+                server.Service<Authenticator>(),
+                server.Service<Authorizer>(),
+                settings
+            );
+            ApiRequest request = new(
+                RequestTarget.Parse("/v1/kv/k"),
+                new EndpointPolicy { Permission = RequiredPermission.Keys }
+            );
             return (await authenticator.IdentifyAsync(context, request)).Problem?.Type;
         }
     }
@@ -37,15 +47,20 @@ public sealed class ExposureTests
     [Fact]
     public async Task BackupAndLog_AfterUse_HoldNoPasswordOrTokenAndTheLogNoValue()
     {
-        const string Password = "needle-password", Value = "needle-value";
+        const string Password = "needle-password",
+            Value = "needle-value";
         using LineLogger log = new();
         await using TestServer server = TestServer.StartLogging(log);
         await server.BecomesReadyAsync();
         await SendAsync(HttpMethod.Put, "/v1/kv/k", Value);
         await SendAsync(HttpMethod.Put, "/v1/auth/users/root", new { password = Password, roles = (string[])["root"] });
-        string token = (string)(await SendAsync(HttpMethod.Post, "/v1/auth/tokens", new { name = "job", roles = (string[])["root"] }))["token"]!;
+        string token = (string)
+            (await SendAsync(HttpMethod.Post, "/v1/auth/tokens", new { name = "job", roles = (string[])["root"] }))[
+                "token"
+            ]!;
         await SendAsync(HttpMethod.Post, "/v1/auth/enable", body: null);
-        string login = (string)(await SendAsync(HttpMethod.Post, "/v1/auth/login", new { user = "root", password = Password }))["token"]!;
+        string login = (string)
+            (await SendAsync(HttpMethod.Post, "/v1/auth/login", new { user = "root", password = Password }))["token"]!;
         server.Client.DefaultRequestHeaders.Authorization = new("Bearer", login);
 
         string backup = Encoding.Latin1.GetString(await server.Client.GetByteArrayAsync("/v1/snapshot"));
@@ -54,11 +69,16 @@ public sealed class ExposureTests
         Assert.Contains(Value, backup);
         Assert.All([Password, token, login], secret => Assert.DoesNotContain(secret, backup));
         Assert.NotEmpty(log.Lines);
-        Assert.All([Password, token, login, Value], secret => Assert.DoesNotContain(secret, string.Join('\n', log.Lines)));
+        Assert.All([Password, token, login, Value], secret =>
+            Assert.DoesNotContain(secret, string.Join('\n', log.Lines))
+        );
 
         async Task<JsonNode> SendAsync(HttpMethod method, string target, object? body)
         {
-            using HttpRequestMessage request = new(method, target) { Content = body is null ? null : JsonContent.Create(body) };
+            using HttpRequestMessage request = new(method, target)
+            {
+                Content = body is null ? null : JsonContent.Create(body),
+            };
             using HttpResponseMessage response = await server.Client.SendAsync(request);
             return await response.EnsureSuccessStatusCode().JsonAsync();
         }

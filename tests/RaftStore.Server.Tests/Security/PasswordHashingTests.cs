@@ -10,13 +10,22 @@ namespace RaftStore.Server.Tests.Security;
 
 public sealed class PasswordHashingTests : IDisposable
 {
-    private static readonly AuthAccount Ada = new("ada", IsToken: false, Number: 10, Secret: "hers", SecretRevision: 0, ExpiresMs: 0, Roles: []);
+    private static readonly AuthAccount Ada = new(
+        "ada",
+        IsToken: false,
+        Number: 10,
+        Secret: "hers",
+        SecretRevision: 0,
+        ExpiresMs: 0,
+        Roles: []
+    );
 
     private readonly GatedHasher _hasher = new();
     private readonly LineLogger _log = new();
     private readonly PasswordHashing _passwords;
 
-    public PasswordHashingTests() => _passwords = new(new Logger<PasswordHashing>(_log), new FakeTimeProvider(), _hasher);
+    public PasswordHashingTests() =>
+        _passwords = new(new Logger<PasswordHashing>(_log), new FakeTimeProvider(), _hasher);
 
     public void Dispose()
     {
@@ -73,7 +82,13 @@ public sealed class PasswordHashingTests : IDisposable
     {
         _hasher.Gate.Set();
 
-        Problem? unknown = await _passwords.CheckAsync("nobody", account: null, "guess", AddressOf(1), CancellationToken.None);
+        Problem? unknown = await _passwords.CheckAsync(
+            "nobody",
+            account: null,
+            "guess",
+            AddressOf(1),
+            CancellationToken.None
+        );
 
         Assert.Equal(1, _hasher.Hashes);
         Assert.NotNull(unknown);
@@ -94,11 +109,17 @@ public sealed class PasswordHashingTests : IDisposable
 
         public string HashPassword(string user, string password) => password;
 
-        public PasswordVerificationResult VerifyHashedPassword(string user, string hashedPassword, string providedPassword)
+        public PasswordVerificationResult VerifyHashedPassword(
+            string user,
+            string hashedPassword,
+            string providedPassword
+        )
         {
             Hashes++;
             Assert.True(Gate.Wait(Eventually.Deadline));
-            return hashedPassword == providedPassword ? PasswordVerificationResult.Success : PasswordVerificationResult.Failed;
+            return hashedPassword == providedPassword
+                ? PasswordVerificationResult.Success
+                : PasswordVerificationResult.Failed;
         }
     }
 }

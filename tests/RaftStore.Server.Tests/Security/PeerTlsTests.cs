@@ -23,7 +23,10 @@ public sealed class PeerTlsTests : IDisposable
         using (one)
         using (two)
         {
-            Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
+            Eventually.True(
+                () => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3,
+                "every channel is connected"
+            );
             PeerFrame[] frames = [.. new[] { 40, 100, 70_000, 3_000_000, 50, 900_000 }.Select(TestFrames.Whole)];
 
             foreach (PeerFrame frame in frames)
@@ -32,7 +35,9 @@ public sealed class PeerTlsTests : IDisposable
             }
 
             Eventually.True(() => two.Received.Count == frames.Length, "all frames have arrived");
-            Assert.All(frames.Zip(two.Received), pair => Assert.Equal(pair.First.Head.ToArray().AsSpan(), pair.Second.Frame.ToArray().AsSpan()));
+            Assert.All(frames.Zip(two.Received), pair =>
+                Assert.Equal(pair.First.Head.ToArray().AsSpan(), pair.Second.Frame.ToArray().AsSpan())
+            );
         }
     }
 
@@ -40,7 +45,8 @@ public sealed class PeerTlsTests : IDisposable
     public void Node_WithAnothersCertificate_GetsNowhere() => AssertApart(Of("n1"), Of("n3"));
 
     [Fact]
-    public void Node_WithAnExpiredCertificate_GetsNowhere() => AssertApart(Of("n1"), Load(_ca.IssueFiles("n2", "n2", isExpired: true)));
+    public void Node_WithAnExpiredCertificate_GetsNowhere() =>
+        AssertApart(Of("n1"), Load(_ca.IssueFiles("n2", "n2", isExpired: true)));
 
     [Fact]
     public void Node_OfAnotherCa_GetsNowhere()
@@ -72,8 +78,12 @@ public sealed class PeerTlsTests : IDisposable
     [InlineData(true)]
     public void Nodes_TrustAnIntermediateWithoutItsRoot_MeetOnlyWhomItHasSigned(bool isNamesake)
     {
-        using RaftStoreTestCertificates intermediate = new("issuing", _ca), namesake = new("issuing", _ca);
-        TlsPaths second = (isNamesake ? namesake : intermediate).IssueFiles("n2", "n2") with { Authorities = intermediate.CaFile };
+        using RaftStoreTestCertificates intermediate = new("issuing", _ca),
+            namesake = new("issuing", _ca);
+        TlsPaths second = (isNamesake ? namesake : intermediate).IssueFiles("n2", "n2") with
+        {
+            Authorities = intermediate.CaFile,
+        };
         TlsFiles other = Load(second);
         if (isNamesake)
         {
@@ -85,7 +95,10 @@ public sealed class PeerTlsTests : IDisposable
         using (one)
         using (two)
         {
-            Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
+            Eventually.True(
+                () => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3,
+                "every channel is connected"
+            );
         }
     }
 
@@ -93,25 +106,46 @@ public sealed class PeerTlsTests : IDisposable
     [InlineData("n4", "n4")]
     [InlineData("n3", "localhost")] // Defect: it was taken for the initial member whose name it had been given.
     public void Newcomer_OnAnotherMembersList_IsAccepted(string name, string certificate) =>
-        Assert.True(IsAcceptedByNodeThatWasAway(With(name, "localhost:1"), certificate, witnessList: With(name, "localhost:1")));
+        Assert.True(
+            IsAcceptedByNodeThatWasAway(With(name, "localhost:1"), certificate, witnessList: With(name, "localhost:1"))
+        );
 
     [Fact]
     public void Newcomer_OnNobodysList_GetsNowhere() =>
-        Assert.False(IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: PeerNodeHarness.Members(3)));
+        Assert.False(
+            IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: PeerNodeHarness.Members(3))
+        );
 
     [Fact]
     public void Newcomer_ClaimsAListedNameWithItsOwnHost_GetsNowhere() =>
-        Assert.False(IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "localhost", witnessList: With("n4", "127.0.0.4:1")));
+        Assert.False(
+            IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "localhost", witnessList: With("n4", "127.0.0.4:1"))
+        );
 
     [Fact]
     public void Newcomer_ListedByAFalseWitness_GetsNowhere() =>
-        Assert.False(IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: With("n4", "localhost:1"), witnessCertificate: "n4"));
+        Assert.False(
+            IsAcceptedByNodeThatWasAway(
+                With("n4", "localhost:1"),
+                "n4",
+                witnessList: With("n4", "localhost:1"),
+                witnessCertificate: "n4"
+            )
+        );
 
     [Theory]
     [InlineData("n4", true)]
     [InlineData("n5", false)]
     public void Newcomer_OnNobodysList_IsAcceptedIfTheOperatorNamesIt(string trusted, bool isAccepted) =>
-        Assert.Equal(isAccepted, IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: PeerNodeHarness.Members(3), trusted: [trusted]));
+        Assert.Equal(
+            isAccepted,
+            IsAcceptedByNodeThatWasAway(
+                With("n4", "localhost:1"),
+                "n4",
+                witnessList: PeerNodeHarness.Members(3),
+                trusted: [trusted]
+            )
+        );
 
     [Fact]
     public void Ca_Removed_EndsOpenConnections()
@@ -121,15 +155,22 @@ public sealed class PeerTlsTests : IDisposable
         using (one)
         using (two)
         {
-            Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
+            Eventually.True(
+                () => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3,
+                "every channel is connected"
+            );
 
             File.Copy(next.CaFile, _ca.CaFile, overwrite: true);
 
-            Eventually.True(() => one.CountEvents("lost") >= 3 && two.CountEvents("lost") >= 3, "every channel is closed");
+            Eventually.True(
+                () => one.CountEvents("lost") >= 3 && two.CountEvents("lost") >= 3,
+                "every channel is closed"
+            );
         }
     }
 
-    // Defect: the connections still had the old certificates when their CA was removed, and forwarded writes were lost with them.
+    // Defect: the connections still had the old certificates when their CA was removed, and forwarded writes were lost
+    // with them.
     [Fact]
     public void Certificate_ReplacedWhileFramesFlow_IsUsedWithoutLosingOne()
     {
@@ -138,7 +179,10 @@ public sealed class PeerTlsTests : IDisposable
         using (one)
         using (two)
         {
-            Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
+            Eventually.True(
+                () => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3,
+                "every channel is connected"
+            );
             List<int> sent = [];
 
             Of("n1").Dispose();
@@ -171,20 +215,39 @@ public sealed class PeerTlsTests : IDisposable
 
     /// <summary>Lets member 4 dial member 1, which only knows members 1 to 3. Member 2 is the witness.</summary>
     private bool IsAcceptedByNodeThatWasAway(
-        Configuration claimed, string certificate, Configuration witnessList, string witnessCertificate = "n2", string[]? trusted = null)
+        Configuration claimed,
+        string certificate,
+        Configuration witnessList,
+        string witnessCertificate = "n2",
+        string[]? trusted = null
+    )
     {
         using PeerNodeHarness witness = PeerNodeHarness.Listen(witnessList, 2, certificates: Of(witnessCertificate));
         using PeerNodeHarness away = PeerNodeHarness.Listen(
-            PeerNodeHarness.Members(3), 1, addressOf: Only(witness), certificates: Of("n1"), trusted: trusted);
-        using PeerNodeHarness newcomer = PeerNodeHarness.Listen(claimed, 4, addressOf: Only(away), certificates: Of(certificate));
+            PeerNodeHarness.Members(3),
+            1,
+            addressOf: Only(witness),
+            certificates: Of("n1"),
+            trusted: trusted
+        );
+        using PeerNodeHarness newcomer = PeerNodeHarness.Listen(
+            claimed,
+            4,
+            addressOf: Only(away),
+            certificates: Of(certificate)
+        );
         witness.Dial();
         away.Dial();
         newcomer.Dial();
 
-        Eventually.True(() => newcomer.CountEvents("connected") > 0 || away.Meter.Snapshot.HandshakesRefused >= 20, "it is accepted, or refused many times");
+        Eventually.True(
+            () => newcomer.CountEvents("connected") > 0 || away.Meter.Snapshot.HandshakesRefused >= 20,
+            "it is accepted, or refused many times"
+        );
         return newcomer.CountEvents("connected") > 0;
 
-        static Func<Member, string> Only(PeerNodeHarness node) => member => $"localhost:{(member.Id == node.Transport.Self.Id ? node.Port : 1)}";
+        static Func<Member, string> Only(PeerNodeHarness node) =>
+            member => $"localhost:{(member.Id == node.Transport.Self.Id ? node.Port : 1)}";
     }
 
     private static (PeerNodeHarness One, PeerNodeHarness Two) Pair(TlsFiles first, TlsFiles? second)
@@ -195,7 +258,11 @@ public sealed class PeerTlsTests : IDisposable
         for (int i = 0; i < 2; i++)
         {
             nodes[i] = PeerNodeHarness.Listen(
-                members, (uint)(i + 1), addressOf: member => $"localhost:{nodes[member.Id.Value - 1].Port}", certificates: certificates[i]);
+                members,
+                (uint)(i + 1),
+                addressOf: member => $"localhost:{nodes[member.Id.Value - 1].Port}",
+                certificates: certificates[i]
+            );
         }
 
         nodes[0].Dial();
@@ -215,7 +282,8 @@ public sealed class PeerTlsTests : IDisposable
         }
     }
 
-    private static TlsFiles Load(TlsPaths paths) => new(paths, "nodes", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
+    private static TlsFiles Load(TlsPaths paths) =>
+        new(paths, "nodes", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
 
     private TlsFiles Of(string host) => Load(_ca.IssueFiles(host, host));
 }

@@ -19,7 +19,8 @@ public sealed class PortablePasswordHasherTests
 
         Assert.Equal(isBcrypt, Bcrypt.IsUsable(hash));
         Assert.Equal(PasswordVerificationResult.Success, hasher.VerifyHashedPassword("", hash, password));
-        Assert.All(["", password + new string('x', 900)],
-            wrong => Assert.Equal(PasswordVerificationResult.Failed, hasher.VerifyHashedPassword("", hash, wrong)));
+        Assert.All(["", password + new string('x', 900)], wrong =>
+            Assert.Equal(PasswordVerificationResult.Failed, hasher.VerifyHashedPassword("", hash, wrong))
+        );
     }
 }

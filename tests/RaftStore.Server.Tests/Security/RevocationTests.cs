@@ -17,8 +17,10 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Server.Tests.Security;
 
-/// <summary>Revokes a credential after the node has accepted it. The endpoints come from the server, so a new one fails here until it is in the
-/// <see cref="RevocationTable"/>.</summary>
+/// <summary>
+/// Revokes a credential after the node has accepted it. The endpoints come from the server, so a new one fails here
+/// until it is in the <see cref="RevocationTable"/>.
+/// </summary>
 public sealed class RevocationTests : IAsyncLifetime
 {
     private readonly HandlerHook _hook = new();
@@ -28,7 +30,9 @@ public sealed class RevocationTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = TestServer.StartWith(
-            web => web.ConfigureServices(services => services.AddSingleton<IStartupFilter>(_hook)), ("enable-fault-injection", "true"));
+            web => web.ConfigureServices(services => services.AddSingleton<IStartupFilter>(_hook)),
+            ("enable-fault-injection", "true")
+        );
         await _server.BecomesReadyAsync();
         _accounts = await Accounts.EnableAsync(_server.Client);
     }
@@ -51,29 +55,29 @@ public sealed class RevocationTests : IAsyncLifetime
 
     [Fact]
     public void EveryEndpoint_FollowerHasNotHeardOfTheReset_Refuses() => SimulatedCluster.Run(nodes: 3, async cluster =>
-    {
-        SimulatedMachine follower = cluster.Nodes.First(node => node != cluster.Leader);
-        using HttpClient leader = cluster.Http(cluster.Leader);
-        using HttpClient behind = cluster.Http(follower);
-        Accounts accounts = await Accounts.EnableAsync(leader);
-        await accounts.AsRootAsync("POST /v1/leases", """{"id":"1","ttl":"1h"}""");
-        cluster.Delay(cluster.Leader!, follower, TimeSpan.FromMilliseconds(100));
-        foreach ((MappedRoute route, string method) in Endpoints(LastCheck.InTheCluster))
         {
-            // The gateway has the same handlers as gRPC. A simulated node cannot be upgraded.
-            if (route.Policy.IsGrpc || route.Path.StartsWith("/v3beta") || route.Path == "/v1/cluster/finalize")
+            SimulatedMachine follower = cluster.Nodes.First(node => node != cluster.Leader);
+            using HttpClient leader = cluster.Http(cluster.Leader);
+            using HttpClient behind = cluster.Http(follower);
+            Accounts accounts = await Accounts.EnableAsync(leader);
+            await accounts.AsRootAsync("POST /v1/leases", """{"id":"1","ttl":"1h"}""");
+            cluster.Delay(cluster.Leader!, follower, TimeSpan.FromMilliseconds(100));
+            foreach ((MappedRoute route, string method) in Endpoints(LastCheck.InTheCluster))
             {
-                continue;
+                // The gateway has the same handlers as gRPC. A simulated node cannot be upgraded.
+                if (route.Policy.IsGrpc || route.Path.StartsWith("/v3beta") || route.Path == "/v1/cluster/finalize")
+                {
+                    continue;
+                }
+
+                string token = await accounts.LogInAsync("adm");
+                Assert.Equal(200, await Accounts.StatusAsync(behind, token, "GET /v1/revision"));
+                await accounts.ResetPasswordAsync("adm");
+                Assert.Equal(200, await Accounts.StatusAsync(behind, token, "GET /v1/kv?prefix=k&consistency=stale"));
+
+                await AssertRefusedAsync(behind, token, route, method);
             }
-
-            string token = await accounts.LogInAsync("adm");
-            Assert.Equal(200, await Accounts.StatusAsync(behind, token, "GET /v1/revision"));
-            await accounts.ResetPasswordAsync("adm");
-            Assert.Equal(200, await Accounts.StatusAsync(behind, token, "GET /v1/kv?prefix=k&consistency=stale"));
-
-            await AssertRefusedAsync(behind, token, route, method);
-        }
-    });
+        });
 
     [Fact]
     public async Task LongResponses_AccessEndsDuringTheDownload_AreCutOff()
@@ -84,17 +88,34 @@ public sealed class RevocationTests : IAsyncLifetime
         Random random = new(1);
         for (int i = 0; i < Values; i++)
         {
-            await _accounts.AsRootAsync($"PUT /v1/kv/ada/{i}", random.GetString([.. Enumerable.Range(0, 128).Select(code => (char)code)], ValueBytes));
+            await _accounts.AsRootAsync(
+                $"PUT /v1/kv/ada/{i}",
+                random.GetString([.. Enumerable.Range(0, 128).Select(code => (char)code)], ValueBytes)
+            );
         }
 
         Func<HttpRequestMessage>[] downloads =
         [
-            () => new HttpRequestMessage(HttpMethod.Get, "/v1/kv?prefix=ada/") { Headers = { { "Accept", "application/x-ndjson" } } },
+            () =>
+                new HttpRequestMessage(HttpMethod.Get, "/v1/kv?prefix=ada/")
+                {
+                    Headers = { { "Accept", "application/x-ndjson" } },
+                },
             () => Accounts.Request(null, "GET /v1/snapshot"),
             () => Accounts.Request(null, "POST /v3/kv/range", Range),
             () => Accounts.Request(null, "POST /v3/kv/txn", $$"""{"success":[{"request_range":{{Range}} }]}"""),
-            () => RouteExamples.MakeGrpc(_server.BaseAddress, EtcdMethods.Range.FullName, RevocationTable.ToProtobuf<RangeRequest>(Range)),
-            () => RouteExamples.MakeGrpc(_server.BaseAddress, EtcdMethods.RangeStream.FullName, RevocationTable.ToProtobuf<RangeRequest>(Range)),
+            () =>
+                RouteExamples.MakeGrpc(
+                    _server.BaseAddress,
+                    EtcdMethods.Range.FullName,
+                    RevocationTable.ToProtobuf<RangeRequest>(Range)
+                ),
+            () =>
+                RouteExamples.MakeGrpc(
+                    _server.BaseAddress,
+                    EtcdMethods.RangeStream.FullName,
+                    RevocationTable.ToProtobuf<RangeRequest>(Range)
+                ),
             () => RouteExamples.MakeGrpc(_server.BaseAddress, EtcdMethods.Snapshot.FullName, []),
         ];
         foreach (Func<HttpRequestMessage> download in downloads)
@@ -103,11 +124,17 @@ public sealed class RevocationTests : IAsyncLifetime
             {
                 await _accounts.AsRootAsync("PUT /v1/auth/users/adm", """{"roles":["root"]}""");
                 using HttpRequestMessage request = download();
-                request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", await _accounts.LogInAsync("adm"));
+                request.Headers.Authorization = new AuthenticationHeaderValue(
+                    "Bearer",
+                    await _accounts.LogInAsync("adm")
+                );
 
                 long bytes = await DownloadAsync(request, () => revoke("adm"));
 
-                Assert.True(bytes < Values * ValueBytes * 2 / 3, $"{request.RequestUri} sent {bytes} bytes after {revoke.Method.Name}");
+                Assert.True(
+                    bytes < Values * ValueBytes * 2 / 3,
+                    $"{request.RequestUri} sent {bytes} bytes after {revoke.Method.Name}"
+                );
             }
         }
     }
@@ -123,7 +150,12 @@ public sealed class RevocationTests : IAsyncLifetime
         string expected = isStream ? nameof(HttpStatusCode.ServiceUnavailable) : nameof(HttpStatusCode.Unauthorized);
         if (route.Policy.IsGrpc)
         {
-            status = body + response.Headers.Concat(response.TrailingHeaders).Single(header => header.Key == "grpc-status").Value.Single();
+            status =
+                body
+                + response
+                    .Headers.Concat(response.TrailingHeaders)
+                    .Single(header => header.Key == "grpc-status")
+                    .Value.Single();
             expected = $"{(isStream ? StatusCode.Unavailable : StatusCode.Unauthenticated):D}";
         }
 
@@ -139,7 +171,10 @@ public sealed class RevocationTests : IAsyncLifetime
     /// <returns>How many bytes arrived.</returns>
     private async Task<long> DownloadAsync(HttpRequestMessage request, Func<Task> afterFirstByte)
     {
-        using HttpClient client = new(new SocketsHttpHandler { ConnectCallback = ConnectWithSmallBufferAsync }) { BaseAddress = _server.BaseAddress };
+        using HttpClient client = new(new SocketsHttpHandler { ConnectCallback = ConnectWithSmallBufferAsync })
+        {
+            BaseAddress = _server.BaseAddress,
+        };
         using HttpResponseMessage response = await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         Stream body = await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync();
         await body.ReadExactlyAsync(new byte[1]);
@@ -148,7 +183,10 @@ public sealed class RevocationTests : IAsyncLifetime
         await body.CopyToAsync(received).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return received.Length;
 
-        static async ValueTask<Stream> ConnectWithSmallBufferAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+        static async ValueTask<Stream> ConnectWithSmallBufferAsync(
+            SocketsHttpConnectionContext context,
+            CancellationToken cancellationToken
+        )
         {
             Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = 128 << 10, NoDelay = true };
             await socket.ConnectAsync(context.DnsEndPoint, cancellationToken);
@@ -161,11 +199,17 @@ public sealed class RevocationTests : IAsyncLifetime
     {
         public Func<Task>? BeforeNextHandler { get; set; }
 
-        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use((context, rest) =>
-        {
-            context.Features.Set<IEndpointFeature>(new HookedEndpoint(this));
-            return rest(context);
-        }));
+        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
+            app =>
+                next(
+                    app.Use(
+                        (context, rest) =>
+                        {
+                            context.Features.Set<IEndpointFeature>(new HookedEndpoint(this));
+                            return rest(context);
+                        }
+                    )
+                );
 
         private async Task RunAsync(HttpContext context, RequestDelegate handler)
         {
@@ -187,7 +231,13 @@ public sealed class RevocationTests : IAsyncLifetime
             }
 
             private RouteEndpoint Wrap(RouteEndpoint route) =>
-                new(context => hook.RunAsync(context, route.RequestDelegate!), route.RoutePattern, route.Order, route.Metadata, route.DisplayName);
+                new(
+                    context => hook.RunAsync(context, route.RequestDelegate!),
+                    route.RoutePattern,
+                    route.Order,
+                    route.Metadata,
+                    route.DisplayName
+                );
         }
     }
 }

@@ -12,8 +12,13 @@ public sealed class AdviceTests
 
     /// <summary>Just below every threshold.</summary>
     private static readonly NodeStatus Calm = new(
-        Role: "leader", HasMemory: true, Certificates: [], Memory: new(94 << 20, 100 << 20), SyncLatency: new(1, 25_000, 900_000),
-        Connections: new(799, 1000, "max-memory"))
+        Role: "leader",
+        HasMemory: true,
+        Certificates: [],
+        Memory: new(94 << 20, 100 << 20),
+        SyncLatency: new(1, 25_000, 900_000),
+        Connections: new(799, 1000, "max-memory")
+    )
     {
         Queued = [new("account ci", "writes", 9)],
     };
@@ -25,10 +30,34 @@ public sealed class AdviceTests
         (NodeStatus Status, string Advice)[] cases =
         [
             (Calm with { SyncLatency = new(1, 40_000, 40_000) }, "^sync: The node needs 40 ms .* on an SSD"),
-            (Calm with { Connections = new(800, 1000, "max-memory") }, "^limits: The node has 800 of 1000 .* raise its --max-memory"),
-            (Calm with { Connections = new(1, 800, "open-files") }, "^limits: The node may open too few files.* to 65536"),
-            (Calm with { Queued = [new("account ci", "writes", 10)] }, "^limits: The node is overloaded: 10 requests of account ci .* fewer requests"),
-            (Calm with { Memory = new(96 << 20, 100 << 20) }, "^memory: The node uses 96 MiB .* Raise its --max-memory"),
+            (
+                Calm with
+                {
+                    Connections = new(800, 1000, "max-memory"),
+                },
+                "^limits: The node has 800 of 1000 .* raise its --max-memory"
+            ),
+            (
+                Calm with
+                {
+                    Connections = new(1, 800, "open-files"),
+                },
+                "^limits: The node may open too few files.* to 65536"
+            ),
+            (
+                Calm with
+                {
+                    Queued = [new("account ci", "writes", 10)],
+                },
+                "^limits: The node is overloaded: 10 requests of account ci .* fewer requests"
+            ),
+            (
+                Calm with
+                {
+                    Memory = new(96 << 20, 100 << 20),
+                },
+                "^memory: The node uses 96 MiB .* Raise its --max-memory"
+            ),
         ];
 
         Assert.Empty(AdviceOf(server, Calm));
@@ -40,12 +69,20 @@ public sealed class AdviceTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
 
-        NodeStatus status = JsonSerializer.Deserialize(await server.Client.GetStringAsync("/v1/status"), ApiJson.Default.NodeStatus)!;
+        NodeStatus status = JsonSerializer.Deserialize(
+            await server.Client.GetStringAsync("/v1/status"),
+            ApiJson.Default.NodeStatus
+        )!;
 
         Assert.Contains(BackupsAreOff, status.Advice!.Select(advice => $"{advice.Check}: {advice.Message}"));
         Assert.Null(status.Problems);
         Assert.DoesNotMatch(@"\[[-!]\]", await server.Client.GetStringAsync("/readyz?verbose"));
-        string[] checks = [.. (await server.Client.GetStringAsync("/metrics")).Split('\n').Where(line => line.StartsWith("raftstore_health_check_failing"))];
+        string[] checks =
+        [
+            .. (await server.Client.GetStringAsync("/metrics"))
+                .Split('\n')
+                .Where(line => line.StartsWith("raftstore_health_check_failing")),
+        ];
         Assert.NotEmpty(checks);
         Assert.All(checks, line => Assert.EndsWith(" 0", line));
     }
@@ -58,7 +95,10 @@ public sealed class AdviceTests
 
         await KvctlAsync(server, "put", "k", new string('v', 850_000));
 
-        Assert.StartsWith("limits: The store uses 80 % of its quota, or more. Delete keys", Assert.Single(AdviceOf(server, Calm)));
+        Assert.StartsWith(
+            "limits: The store uses 80 % of its quota, or more. Delete keys",
+            Assert.Single(AdviceOf(server, Calm))
+        );
     }
 
     [Fact]
@@ -70,7 +110,10 @@ public sealed class AdviceTests
 
         await KvctlAsync(server, "put", "tenant/k", "v");
 
-        Assert.StartsWith("limits: A prefix is at or near its quota. See kvctl quota list.", Assert.Single(AdviceOf(server, Calm)));
+        Assert.StartsWith(
+            "limits: A prefix is at or near its quota. See kvctl quota list.",
+            Assert.Single(AdviceOf(server, Calm))
+        );
     }
 
     [Fact]
@@ -91,7 +134,10 @@ public sealed class AdviceTests
 
         await Eventually.HoldsAsync("the address is recorded", () => AdviceOf(server, Calm).Length > 0);
 
-        Assert.StartsWith("certificates: The node serves without TLS: clients at db.invalid:7400.", Assert.Single(AdviceOf(server, Calm)));
+        Assert.StartsWith(
+            "certificates: The node serves without TLS: clients at db.invalid:7400.",
+            Assert.Single(AdviceOf(server, Calm))
+        );
         Assert.Empty(AdviceOf(server, Calm with { Certificates = [new("clients", DateTime.MaxValue)] }));
     }
 
@@ -100,7 +146,9 @@ public sealed class AdviceTests
     {
         using TempDirectory directory = new();
         await File.WriteAllTextAsync(directory.PathOf("file"), "");
-        await using TestServer server = await TestServer.StartReadyAsync(("backup-to", directory.PathOf("file", "backups")));
+        await using TestServer server = await TestServer.StartReadyAsync(
+            ("backup-to", directory.PathOf("file", "backups"))
+        );
 
         Assert.StartsWith("backups: No backup has succeeded yet.", Assert.Single(AdviceOf(server, Calm)));
         Assert.Empty(AdviceOf(server, Calm with { Role = "follower" }));
@@ -108,13 +156,20 @@ public sealed class AdviceTests
 
     private static async Task KvctlAsync(TestServer server, params string[] arguments)
     {
-        (int code, string output) = await InProcessKvctl.RunAsync([.. arguments, "--endpoints", server.BaseAddress.ToString()]);
+        (int code, string output) = await InProcessKvctl.RunAsync([
+            .. arguments,
+            "--endpoints",
+            server.BaseAddress.ToString(),
+        ]);
         Assert.True(code == 0, output);
     }
 
     private static string[] AdviceOf(TestServer server, NodeStatus status) =>
-    [
-        .. server.Service<HealthService>().FindAdvice(status, showsDetails: true).Select(advice => $"{advice.Check}: {advice.Message} {advice.Remedy}")
-            .Where(advice => !advice.StartsWith(BackupsAreOff)),
-    ];
+        [
+            .. server
+                .Service<HealthService>()
+                .FindAdvice(status, showsDetails: true)
+                .Select(advice => $"{advice.Check}: {advice.Message} {advice.Remedy}")
+                .Where(advice => !advice.StartsWith(BackupsAreOff)),
+        ];
 }

@@ -29,8 +29,12 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal((null, KvStatus.Done), (put.Problem, put.Result.Status));
         Assert.True(read.View!.TryGet(key, put.Result.Revision, out KvItem item));
         Assert.Equal("1"u8.ToArray(), item.Value.ToArray());
-        Assert.Equal(ProblemType.ConditionFailed,
-            (await _store.WriteAsync(Call, new PutCommand(key, "2"u8, new KvCondition(KvConditionKind.NotExists, 0)))).Problem?.Type);
+        Assert.Equal(
+            ProblemType.ConditionFailed,
+            (await _store.WriteAsync(Call, new PutCommand(key, "2"u8, new KvCondition(KvConditionKind.NotExists, 0))))
+                .Problem
+                ?.Type
+        );
     }
 
     [Fact]
@@ -40,7 +44,10 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
 
         Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new PutCommand([], "1"u8))).Problem?.Type);
         Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new DeleteCommand(tooLong))).Problem?.Type);
-        Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new DeleteRangeCommand(KeyRange.From(tooLong)))).Problem?.Type);
+        Assert.Equal(
+            ProblemType.InvalidKey,
+            (await _store.WriteAsync(Call, new DeleteRangeCommand(KeyRange.From(tooLong)))).Problem?.Type
+        );
     }
 
     [Theory]
@@ -48,7 +55,10 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
     [InlineData(HardLimits.MaxValueBytes + 1)]
     public async Task Write_ValueAboveTheLimit_IsRefused(int valueBytes)
     {
-        ChangeOutcome outcome = await _store.WriteAsync(Call, new PutCommand(Encoding.UTF8.GetBytes(OneNode.Key()), new byte[valueBytes]));
+        ChangeOutcome outcome = await _store.WriteAsync(
+            Call,
+            new PutCommand(Encoding.UTF8.GetBytes(OneNode.Key()), new byte[valueBytes])
+        );
 
         Assert.Equal(ProblemType.ValueTooLarge, outcome.Problem?.Type);
         Assert.Contains("valueBytesMax", outcome.Problem!.Detail);
@@ -59,7 +69,10 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
     {
         ServiceCallContext late = Call with { DeadlineMs = NowMs - 1 };
 
-        Assert.Equal(ProblemType.NotProposed, (await _store.WriteAsync(late, new DeleteCommand("late"u8))).Problem?.Type);
+        Assert.Equal(
+            ProblemType.NotProposed,
+            (await _store.WriteAsync(late, new DeleteCommand("late"u8))).Problem?.Type
+        );
         Assert.Equal(ProblemType.Timeout, (await _store.ReadAsync(late, default)).Problem?.Type);
     }
 
@@ -68,7 +81,10 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
     {
         ServiceCallContext brief = Call with { DeadlineMs = NowMs + 50 };
 
-        ReadOutcome read = await _store.ReadAsync(brief, new ReadConstraints(IsStale: true, MinRevision: long.MaxValue));
+        ReadOutcome read = await _store.ReadAsync(
+            brief,
+            new ReadConstraints(IsStale: true, MinRevision: long.MaxValue)
+        );
 
         Assert.Equal(ProblemType.Timeout, read.Problem?.Type);
         Assert.True(NowMs >= brief.DeadlineMs);

@@ -19,7 +19,10 @@ public sealed class MemberProblemsTests
         {
             if (MemberProblems.Of(new AdminOutcome(result, N1), members) is { } problem)
             {
-                Assert.True(problem.Detail.Length <= MaxCharacters, $"{result} has {problem.Detail.Length} characters: {problem.Detail}");
+                Assert.True(
+                    problem.Detail.Length <= MaxCharacters,
+                    $"{result} has {problem.Detail.Length} characters: {problem.Detail}"
+                );
             }
         }
     }

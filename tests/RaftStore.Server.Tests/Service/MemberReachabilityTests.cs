@@ -19,11 +19,20 @@ public sealed class MemberReachabilityTests
         NodeId old = cluster["n3"].Id;
 
         Problem? byAnother = await new MemberReachability(cluster["n1"]).CheckReplacementAsync(Added, old);
-        Problem? byItself = await new MemberReachability(cluster["n3"]).CheckReplacementAsync(Added with { Peer = cluster.PeerAddressOf("n3") }, old);
+        Problem? byItself = await new MemberReachability(cluster["n3"]).CheckReplacementAsync(
+            Added with
+            {
+                Peer = cluster.PeerAddressOf("n3"),
+            },
+            old
+        );
         await cluster.StopAsync("n3");
         Problem? stopped = await new MemberReachability(cluster["n1"]).CheckReplacementAsync(Added, old);
 
-        Assert.Equal((ProblemType.MemberConflict, "n3 is alive: stop it first. ?force=true replaces it anyway."), (byAnother!.Type, byAnother.Detail));
+        Assert.Equal(
+            (ProblemType.MemberConflict, "n3 is alive: stop it first. ?force=true replaces it anyway."),
+            (byAnother!.Type, byAnother.Detail)
+        );
         Assert.Equal(byAnother.Detail, byItself!.Detail);
         Assert.Null(stopped);
     }
@@ -48,7 +57,13 @@ public sealed class MemberReachabilityTests
         await cluster.StartAllAsync();
         cluster.AwaitLeader();
 
-        Problem? refused = await new MemberReachability(cluster["n1"]).CheckNewAsync(Added with { Name = "n1", Peer = cluster.PeerAddressOf("n1") });
+        Problem? refused = await new MemberReachability(cluster["n1"]).CheckNewAsync(
+            Added with
+            {
+                Name = "n1",
+                Peer = cluster.PeerAddressOf("n1"),
+            }
+        );
 
         Assert.StartsWith("The name n1 is taken", refused!.Detail);
     }

@@ -43,7 +43,9 @@ public sealed class OutcomeMapperTests
     [InlineData(KvStatus.QuotaReached, "quota-reached", 507)]
     public void Write_AppliedWithoutEffect_SaysWhy(KvStatus status, string name, int code)
     {
-        Problem problem = OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 0, 0, null)))!;
+        Problem problem = OutcomeMapper.OfWrite(
+            new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 0, 0, null))
+        )!;
 
         Assert.Equal((name, code, "not-applied"), (problem.Type.Name, problem.Type.Status, OutcomeOf(problem)));
     }
@@ -52,7 +54,11 @@ public sealed class OutcomeMapperTests
     [InlineData(KvStatus.Done)]
     [InlineData(KvStatus.ComparisonFailed)]
     public void Write_Done_HasNoProblem(KvStatus status) =>
-        Assert.Null(OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 1, 0, null))));
+        Assert.Null(
+            OutcomeMapper.OfWrite(
+                new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 1, 0, null))
+            )
+        );
 
     [Theory]
     [InlineData(RefusalReason.NoLeader, "no-leader")]
@@ -65,13 +71,18 @@ public sealed class OutcomeMapperTests
         Problem problem = OutcomeMapper.OfRead(reason)!;
 
         Assert.Equal(name, problem.Type.Name);
-        Assert.DoesNotContain("outcome", Encoding.UTF8.GetString(ProblemWriter.Format(problem, leader: null, isWrite: false)));
+        Assert.DoesNotContain(
+            "outcome",
+            Encoding.UTF8.GetString(ProblemWriter.Format(problem, leader: null, isWrite: false))
+        );
     }
 
     [Fact]
     public void Problem_Formatted_HasAllFields()
     {
-        JsonObject json = JsonNode.Parse(ProblemWriter.Format(new Problem(ProblemType.NoLeader, "a \"quote\" and ü"), "n2", isWrite: true))!.AsObject();
+        JsonObject json = JsonNode
+            .Parse(ProblemWriter.Format(new Problem(ProblemType.NoLeader, "a \"quote\" and ü"), "n2", isWrite: true))!
+            .AsObject();
 
         Assert.Equal(["type", "title", "status", "detail", "leader", "outcome"], json.Select(member => member.Key));
         Assert.Equal(("a \"quote\" and ü", "n2"), ((string?)json["detail"], (string?)json["leader"]));
@@ -84,5 +95,6 @@ public sealed class OutcomeMapperTests
         Assert.All(ProblemAssert.Types, type => Assert.Matches("^[a-z-]+$", type.Name));
     }
 
-    private static string? OutcomeOf(Problem problem) => (string?)JsonNode.Parse(ProblemWriter.Format(problem, leader: null, isWrite: true))!["outcome"];
+    private static string? OutcomeOf(Problem problem) =>
+        (string?)JsonNode.Parse(ProblemWriter.Format(problem, leader: null, isWrite: true))!["outcome"];
 }

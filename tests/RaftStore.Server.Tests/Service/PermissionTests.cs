@@ -6,8 +6,10 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Service;
 
-/// <summary>Calls every endpoint of both APIs anonymously, with other permissions, with the required one, and as root. The rows come from the server, so a
-/// new endpoint that accesses keys fails here until it has an example.</summary>
+/// <summary>
+/// Calls every endpoint of both APIs anonymously, with other permissions, with the required one, and as root. The rows
+/// come from the server, so a new endpoint that accesses keys fails here until it has an example.
+/// </summary>
 public sealed class PermissionTests : IAsyncLifetime
 {
     private readonly Dictionary<string, string> _tokens = [];
@@ -18,22 +20,39 @@ public sealed class PermissionTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
-        string[] permissions = [.. Enum.GetValues<RequiredPermission>()
-            .Where(permission => permission is > RequiredPermission.None and < RequiredPermission.Authenticated)
-            .Select(NameOf)];
+        string[] permissions =
+        [
+            .. Enum.GetValues<RequiredPermission>()
+                .Where(permission => permission is > RequiredPermission.None and < RequiredPermission.Authenticated)
+                .Select(NameOf),
+        ];
         await SaveAsync("PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
-        await SaveAsync("PUT /v1/auth/roles/keys", $$"""{"permissions":[{"prefix":"{{RouteExamples.Prefix}}","access":"readwrite"}]}""");
+        await SaveAsync(
+            "PUT /v1/auth/roles/keys",
+            $$"""{"permissions":[{"prefix":"{{RouteExamples.Prefix}}","access":"readwrite"}]}"""
+        );
         await SaveAsync("PUT /v1/auth/roles/other", """{"permissions":[{"prefix":"open","access":"readwrite"}]}""");
         foreach (string permission in permissions)
         {
-            string others = string.Join(',', permissions.Where(other => other != permission).Select(other => $"\"{other}\""));
+            string others = string.Join(
+                ',',
+                permissions.Where(other => other != permission).Select(other => $"\"{other}\"")
+            );
             await SaveAsync($"PUT /v1/auth/roles/{permission}", $$"""{"admin":["{{permission}}"]}""");
-            await SaveAsync($"PUT /v1/auth/roles/not-{permission}", $$"""{"admin":[{{others}}],"permissions":[{"prefix":"","access":"readwrite"}]}""");
+            await SaveAsync(
+                $"PUT /v1/auth/roles/not-{permission}",
+                $$"""{"admin":[{{others}}],"permissions":[{"prefix":"","access":"readwrite"}]}"""
+            );
         }
 
-        foreach (string role in permissions.SelectMany(permission => new[] { permission, $"not-{permission}" }).Concat(["root", "keys", "other"]))
+        foreach (
+            string role in permissions
+                .SelectMany(permission => new[] { permission, $"not-{permission}" })
+                .Concat(["root", "keys", "other"])
+        )
         {
-            _tokens[role] = (string)(await SaveAsync("POST /v1/auth/tokens", $$"""{"name":"{{role}}","roles":["{{role}}"]}"""))["token"]!;
+            _tokens[role] = (string)
+                (await SaveAsync("POST /v1/auth/tokens", $$"""{"name":"{{role}}","roles":["{{role}}"]}"""))["token"]!;
         }
 
         await SaveAsync("POST /v1/auth/enable", "");
@@ -72,7 +91,10 @@ public sealed class PermissionTests : IAsyncLifetime
             yield break;
         }
 
-        yield return ("other", route.Permission is RequiredPermission.None or RequiredPermission.Authenticated ? 0 : 403);
+        yield return (
+            "other",
+            route.Permission is RequiredPermission.None or RequiredPermission.Authenticated ? 0 : 403
+        );
         yield return ("root", 0);
         if (route.Permission == RequiredPermission.Keys)
         {
@@ -85,7 +107,8 @@ public sealed class PermissionTests : IAsyncLifetime
         }
     }
 
-    private static string NameOf(RequiredPermission permission) => (permission & ~RequiredPermission.OrSelf).ToString().ToLowerInvariant();
+    private static string NameOf(RequiredPermission permission) =>
+        (permission & ~RequiredPermission.OrSelf).ToString().ToLowerInvariant();
 
     /// <summary>Asks for a route.</summary>
     /// <returns>401 or 403 if the caller was refused; otherwise 0.</returns>
@@ -93,7 +116,10 @@ public sealed class PermissionTests : IAsyncLifetime
     {
         using HttpRequestMessage request = RouteExamples.Make(Server.BaseAddress, route, method);
         request.Headers.Authorization = role is null ? null : new AuthenticationHeaderValue("Bearer", _tokens[role]);
-        using HttpResponseMessage response = await Server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage response = await Server.Client.SendAsync(
+            request,
+            HttpCompletionOption.ResponseHeadersRead
+        );
         if (route.Etcd is null)
         {
             return (int)response.StatusCode is 401 or 403 ? (int)response.StatusCode : 0;
@@ -101,13 +127,28 @@ public sealed class PermissionTests : IAsyncLifetime
 
         // A watch is refused in its first message, and the stream stays open.
         byte[] first = new byte[RouteExamples.IsStream(route) ? 1000 : 0];
-        string said = first.Length == 0 ? await response.Content.ReadAsStringAsync()
-            : Encoding.UTF8.GetString(first, 0, await (await response.Content.ReadAsStreamAsync()).ReadAtLeastAsync(first, 64, throwOnEndOfStream: false));
-        said += string.Concat(response.Headers.Concat(response.TrailingHeaders)
-            .Where(header => header.Key == "grpc-message").SelectMany(header => header.Value));
+        string said =
+            first.Length == 0
+                ? await response.Content.ReadAsStringAsync()
+                : Encoding.UTF8.GetString(
+                    first,
+                    0,
+                    await (await response.Content.ReadAsStreamAsync()).ReadAtLeastAsync(
+                        first,
+                        64,
+                        throwOnEndOfStream: false
+                    )
+                );
+        said += string.Concat(
+            response
+                .Headers.Concat(response.TrailingHeaders)
+                .Where(header => header.Key == "grpc-message")
+                .SelectMany(header => header.Value)
+        );
         said = Uri.UnescapeDataString(said);
         return said.Contains("etcdserver: user name is empty") ? 401
-            : said.Contains("etcdserver: permission denied") ? 403 : 0;
+            : said.Contains("etcdserver: permission denied") ? 403
+            : 0;
     }
 
     private async Task<JsonNode> SaveAsync(string target, string body)

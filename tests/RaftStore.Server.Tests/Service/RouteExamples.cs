@@ -9,14 +9,22 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Service;
 
-/// <summary>A request for every route of both APIs. Those that open keys are well-formed and ask for keys that begin with <see cref="Prefix"/>; the others are
-/// malformed, so that nothing happens to whoever may send them.</summary>
+/// <summary>
+/// A request for every route of both APIs. Those that open keys are well-formed and ask for keys that begin with
+/// <see cref="Prefix"/>; the others are malformed, so that nothing happens to whoever may send them.
+/// </summary>
 internal static class RouteExamples
 {
     public const string Prefix = "secret";
 
     private static readonly string[] Streams =
-        ["/etcdserverpb.Watch/Watch", "/v3electionpb.Election/Observe", "/v3/watch", "/v3beta/watch", "/election/observe"];
+    [
+        "/etcdserverpb.Watch/Watch",
+        "/v3electionpb.Election/Observe",
+        "/v3/watch",
+        "/v3beta/watch",
+        "/election/observe",
+    ];
 
     /// <summary>By method and path.</summary>
     private static readonly Dictionary<string, (string Target, string Body)> Requests = new()
@@ -51,21 +59,38 @@ internal static class RouteExamples
         ["only gRPC"] = () => Message.Of(EtcdMethods.RangeStream, new RangeRequest { Key = NewKey() }),
         ["/kv/put"] = () => Message.Of(EtcdMethods.Put, new PutRequest { Key = NewKey() }),
         ["/kv/deleterange"] = () => Message.Of(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = NewKey() }),
-        ["/kv/txn"] = () => Message.Of(
-            EtcdMethods.Txn, new TxnRequest { Success = [new RequestOp { RequestTxn = new TxnRequest { Compare = [new Compare { Key = NewKey() }] } }] }),
-        ["/watch"] = () => Message.Of(EtcdMethods.Watch, new WatchRequest { CreateRequest = new WatchCreateRequest { Key = NewKey() } }),
+        ["/kv/txn"] = () =>
+            Message.Of(
+                EtcdMethods.Txn,
+                new TxnRequest
+                {
+                    Success =
+                    [
+                        new RequestOp { RequestTxn = new TxnRequest { Compare = [new Compare { Key = NewKey() }] } },
+                    ],
+                }
+            ),
+        ["/watch"] = () =>
+            Message.Of(
+                EtcdMethods.Watch,
+                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = NewKey() } }
+            ),
         ["/election/observe"] = () => Message.Of(EtcdMethods.Observe, new LeaderRequest { Name = NewKey() }),
         ["/lock/lock"] = () => Message.Of(EtcdMethods.Lock, new LockRequest { Name = NewKey() }),
         ["/lock/unlock"] = () => Message.Of(EtcdMethods.Unlock, new UnlockRequest { Key = NewKey() }),
         ["/election/campaign"] = () => Message.Of(EtcdMethods.Campaign, new CampaignRequest { Name = NewKey() }),
-        ["/election/proclaim"] = () => Message.Of(EtcdMethods.Proclaim, new ProclaimRequest { Leader = new LeaderKey { Key = NewKey() } }),
+        ["/election/proclaim"] = () =>
+            Message.Of(EtcdMethods.Proclaim, new ProclaimRequest { Leader = new LeaderKey { Key = NewKey() } }),
         ["/election/leader"] = () => Message.Of(EtcdMethods.Leader, new LeaderRequest { Name = NewKey() }),
-        ["/election/resign"] = () => Message.Of(EtcdMethods.Resign, new ResignRequest { Leader = new LeaderKey { Key = NewKey() } }),
+        ["/election/resign"] = () =>
+            Message.Of(EtcdMethods.Resign, new ResignRequest { Leader = new LeaderKey { Key = NewKey() } }),
     };
 
     private static int _keys;
 
-    /// <summary>Whether a route of etcd's API is a stream, which does not end by itself. They have tests of their own.</summary>
+    /// <summary>
+    /// Whether a route of etcd's API is a stream, which does not end by itself. They have tests of their own.
+    /// </summary>
     public static bool IsStream(MappedRoute route) => Array.Exists(Streams, end => route.Path.EndsWith(end));
 
     /// <summary>Makes a request for a route.</summary>
@@ -77,15 +102,32 @@ internal static class RouteExamples
         bool isAboutUser = route.Permission.HasFlag(RequiredPermission.OrSelf);
         if (route.Policy.IsGrpc)
         {
-            return MakeGrpc(address, route.Path, opensKeys ? Find(message => message.Method == route.Path, route.Path).Protobuf : isAboutUser ? [] : [0xFF]);
+            return MakeGrpc(
+                address,
+                route.Path,
+                opensKeys ? Find(message => message.Method == route.Path, route.Path).Protobuf
+                    : isAboutUser ? []
+                    : [0xFF]
+            );
         }
 
         bool isEtcd = route.Path.StartsWith("/v3");
-        string target = route.Path.Replace("{member}", "x").Replace("{name}", "x")
-            .Replace("{lease}", "1");
-        (target, string body) = !opensKeys ? (isEtcd || isAboutUser || target.Contains('{') ? target : target + "?malformed", isAboutUser ? "{}" : "{")
-            : isEtcd ? (target, Messages.TryGetValue(target[target.IndexOf('/', 1)..], out Func<Message>? make) ? make().Json : throw Missing(target))
-            : Requests.TryGetValue($"{method} {route.Path}", out (string, string) example) ? example : throw Missing($"{method} {route.Path}");
+        string target = route.Path.Replace("{member}", "x").Replace("{name}", "x").Replace("{lease}", "1");
+        (target, string body) =
+            !opensKeys
+                ? (
+                    isEtcd || isAboutUser || target.Contains('{') ? target : target + "?malformed",
+                    isAboutUser ? "{}" : "{"
+                )
+            : isEtcd
+                ? (
+                    target,
+                    Messages.TryGetValue(target[target.IndexOf('/', 1)..], out Func<Message>? make)
+                        ? make().Json
+                        : throw Missing(target)
+                )
+            : Requests.TryGetValue($"{method} {route.Path}", out (string, string) example) ? example
+            : throw Missing($"{method} {route.Path}");
         HttpRequestMessage request = new(new HttpMethod(method), new Uri(address, target));
         if (method is "PUT" or "POST" or "PATCH")
         {
@@ -102,16 +144,22 @@ internal static class RouteExamples
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new ByteArrayContent([0, .. BitConverter.GetBytes(IPAddress.HostToNetworkOrder(message.Length)), .. message]),
+            Content = new ByteArrayContent([
+                0,
+                .. BitConverter.GetBytes(IPAddress.HostToNetworkOrder(message.Length)),
+                .. message,
+            ]),
         };
         request.Headers.TE.Add(new TransferCodingWithQualityHeaderValue("trailers"));
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
         return request;
     }
 
-    private static Message Find(Func<Message, bool> isIt, string what) => Messages.Values.Select(make => make()).FirstOrDefault(isIt) ?? throw Missing(what);
+    private static Message Find(Func<Message, bool> isIt, string what) =>
+        Messages.Values.Select(make => make()).FirstOrDefault(isIt) ?? throw Missing(what);
 
-    private static InvalidOperationException Missing(string what) => new($"{what} opens keys: add an example of a request for it.");
+    private static InvalidOperationException Missing(string what) =>
+        new($"{what} opens keys: add an example of a request for it.");
 
     /// <summary>A different key each time, so that nobody waits for a lock that somebody else holds.</summary>
     private static byte[] NewKey() => Encoding.UTF8.GetBytes($"{Prefix}-{Interlocked.Increment(ref _keys)}");
@@ -124,7 +172,11 @@ internal static class RouteExamples
             EtcdModel.Instance.Serialize(protobuf, request);
             ArrayBufferWriter<byte> text = new();
             EtcdJson.Write(text, request);
-            return new Message(method.FullName, protobuf.WrittenSpan.ToArray(), Encoding.UTF8.GetString(text.WrittenSpan));
+            return new Message(
+                method.FullName,
+                protobuf.WrittenSpan.ToArray(),
+                Encoding.UTF8.GetString(text.WrittenSpan)
+            );
         }
     }
 }

@@ -45,7 +45,10 @@ public sealed class ByteSizesTests
     [InlineData("", null)]
     [InlineData("27000000d", null)]
     public void Age_OfSeveralParts_IsTheirSum(string text, long? expectedMs) =>
-        Assert.Equal(expectedMs, Moment.TryParse(text, out Moment? moment) ? (long)moment.Age!.Value.TotalMilliseconds : null);
+        Assert.Equal(
+            expectedMs,
+            Moment.TryParse(text, out Moment? moment) ? (long)moment.Age!.Value.TotalMilliseconds : null
+        );
 
     [Theory]
     [InlineData("0", 0)]
@@ -82,7 +85,10 @@ public sealed class ByteSizesTests
     public void HostPort_WellFormed_IsParsed(string text, string host, int port, bool loopback, bool bindable)
     {
         Assert.True(HostPort.TryParse(text, out HostPort parsed));
-        Assert.Equal((host, port, loopback, bindable), (parsed.Host, parsed.Port, parsed.IsLoopback, parsed.IsBindable));
+        Assert.Equal(
+            (host, port, loopback, bindable),
+            (parsed.Host, parsed.Port, parsed.IsLoopback, parsed.IsBindable)
+        );
         Assert.Equal(text.ToLowerInvariant(), parsed.ToString());
     }
 
@@ -107,6 +113,8 @@ public sealed class ByteSizesTests
         string address = string.Join('.', Enumerable.Repeat(new string('a', 60), 5)) + ":7500";
 
         Assert.False(HostPort.TryParse(address, out _));
-        Assert.Throws<System.Net.Sockets.SocketException>(() => RaftStore.Cluster.Transport.PeerAddress.Parse(address).Resolve());
+        Assert.Throws<System.Net.Sockets.SocketException>(() =>
+            RaftStore.Cluster.Transport.PeerAddress.Parse(address).Resolve()
+        );
     }
 }

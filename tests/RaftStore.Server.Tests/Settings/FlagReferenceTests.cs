@@ -4,7 +4,9 @@ using RaftStore.Daemon.CommandLine;
 
 namespace RaftStore.Server.Tests.Settings;
 
-/// <summary>Keeps <c>docs/reference/flags.md</c> current. With <c>RAFTSTORE_UPDATE_REFERENCE=1</c> the test rewrites the page.</summary>
+/// <summary>
+/// Keeps <c>docs/reference/flags.md</c> current. With <c>RAFTSTORE_UPDATE_REFERENCE=1</c> the test rewrites the page.
+/// </summary>
 public sealed class FlagReferenceTests
 {
     private const int LineWidth = 160;
@@ -25,9 +27,13 @@ public sealed class FlagReferenceTests
     [Fact]
     public void Page_IsCurrent()
     {
-        string page = $"{Introduction}\n```bash\n{ServerHelp.Examples}\n```\n"
-            + string.Concat(ServerHelp.Groups.Select(group => $"\n## {group.Key}\n{string.Concat(group.Select(Describe))}"))
-            + "\n" + HelpMarkdown.ExitCodes(ServerHelp.ExitCodes);
+        string page =
+            $"{Introduction}\n```bash\n{ServerHelp.Examples}\n```\n"
+            + string.Concat(
+                ServerHelp.Groups.Select(group => $"\n## {group.Key}\n{string.Concat(group.Select(Describe))}")
+            )
+            + "\n"
+            + HelpMarkdown.ExitCodes(ServerHelp.ExitCodes);
         if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
         {
             File.WriteAllText(PagePath(), page);

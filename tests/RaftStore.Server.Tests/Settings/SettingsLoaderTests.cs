@@ -24,8 +24,15 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal([new InitialMember("n1", "127.0.0.1:7500")], settings.InitialMembers.AsEnumerable());
         Assert.Equal("http://127.0.0.1:7400", settings.Advertise);
         Assert.Equal("127.0.0.1:7500", settings.PeerAdvertise);
-        Assert.Equal((100, 1000, 2000, 5000),
-            (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.RequestTimeoutMs));
+        Assert.Equal(
+            (100, 1000, 2000, 5000),
+            (
+                settings.HeartbeatMs,
+                settings.MinElectionTimeoutMs,
+                settings.MaxElectionTimeoutMs,
+                settings.RequestTimeoutMs
+            )
+        );
         Assert.Equal(256L << 20, settings.SnapshotLogBytes);
         Assert.Equal((0, 16_384), (settings.RequestsPerSecond, settings.MaxConnections));
         Assert.Empty(settings.AllowedHosts);
@@ -35,21 +42,43 @@ public sealed class SettingsLoaderTests : IDisposable
     [Fact]
     public void Load_DocumentedExample_Works()
     {
-        ServerSettings settings = Load("--name", "n2", "--data", "/tmp/x/n2", "--listen", "http://127.0.0.1:7402", "--peer-listen", "127.0.0.1:7502",
-            "--cluster", Three);
+        ServerSettings settings = Load(
+            "--name",
+            "n2",
+            "--data",
+            "/tmp/x/n2",
+            "--listen",
+            "http://127.0.0.1:7402",
+            "--peer-listen",
+            "127.0.0.1:7502",
+            "--cluster",
+            Three
+        );
 
-        Assert.Equal(("n2", "/tmp/x/n2", "127.0.0.1:7502", "http://127.0.0.1:7402"),
-            (settings.Name, settings.DataPath, settings.PeerAdvertise, settings.Advertise));
+        Assert.Equal(
+            ("n2", "/tmp/x/n2", "127.0.0.1:7502", "http://127.0.0.1:7402"),
+            (settings.Name, settings.DataPath, settings.PeerAdvertise, settings.Advertise)
+        );
         Assert.Equal(["n1", "n2", "n3"], settings.InitialMembers.Select(member => member.Name));
     }
 
     [Fact]
     public void Load_Discovery_IsRead()
     {
-        ServerSettings settings = Load("--name", "a", "--discover", "dns://Raft.example:7500?server=127.0.0.1:8600", "--bootstrap-expect", "5");
+        ServerSettings settings = Load(
+            "--name",
+            "a",
+            "--discover",
+            "dns://Raft.example:7500?server=127.0.0.1:8600",
+            "--bootstrap-expect",
+            "5"
+        );
 
         Assert.Equal("dns://raft.example:7500?server=127.0.0.1:8600", settings.Discover!.ToString());
-        Assert.Equal(("raft.example", 7500, 5), (settings.Discover.Name, settings.Discover.Port, settings.BootstrapExpect));
+        Assert.Equal(
+            ("raft.example", 7500, 5),
+            (settings.Discover.Name, settings.Discover.Port, settings.BootstrapExpect)
+        );
         Assert.Null(Load("--name", "a", "--discover", "dns://raft.example:7500").Discover!.Server);
         Assert.Equal(0, Load("--name", "a", "--discover", "dns://raft.example:7500").BootstrapExpect);
         Assert.Equal(60_000, settings.DeadMemberTimeoutMs);
@@ -60,21 +89,62 @@ public sealed class SettingsLoaderTests : IDisposable
     public void Load_EverySetting_IsRead()
     {
         ServerSettings settings = Load(
-            "--name", "b", "--data", "/tmp/b", "--listen", "http://0.0.0.0:80,http://[::1]:81", "--peer-listen", "0.0.0.0:90", "--cluster",
-                "b=b.example:90,a=a.example:90",
-            "--advertise", "http://B.example:80/", "--peer-advertise", "b.example:90", "--allowed-hosts", "x.example,*", "--insecure",
-            "--heartbeat-interval", "1s",
-            "--election-timeout-min", "1m", "--election-timeout-max", "2m", "--request-timeout", "250ms",
-                "--snapshot-log-size", "1GiB",
-            "--rate-limit", "7", "--connection-limit", "9");
+            "--name",
+            "b",
+            "--data",
+            "/tmp/b",
+            "--listen",
+            "http://0.0.0.0:80,http://[::1]:81",
+            "--peer-listen",
+            "0.0.0.0:90",
+            "--cluster",
+            "b=b.example:90,a=a.example:90",
+            "--advertise",
+            "http://B.example:80/",
+            "--peer-advertise",
+            "b.example:90",
+            "--allowed-hosts",
+            "x.example,*",
+            "--insecure",
+            "--heartbeat-interval",
+            "1s",
+            "--election-timeout-min",
+            "1m",
+            "--election-timeout-max",
+            "2m",
+            "--request-timeout",
+            "250ms",
+            "--snapshot-log-size",
+            "1GiB",
+            "--rate-limit",
+            "7",
+            "--connection-limit",
+            "9"
+        );
 
         Assert.Equal(["http://0.0.0.0:80", "http://[::1]:81"], settings.Listen.AsEnumerable());
-        Assert.Equal([new InitialMember("a", "a.example:90"), new InitialMember("b", "b.example:90")], settings.InitialMembers.AsEnumerable());
-        Assert.Equal(("http://b.example:80", "b.example:90", "0.0.0.0:90"), (settings.Advertise, settings.PeerAdvertise, settings.PeerListen));
+        Assert.Equal(
+            [new InitialMember("a", "a.example:90"), new InitialMember("b", "b.example:90")],
+            settings.InitialMembers.AsEnumerable()
+        );
+        Assert.Equal(
+            ("http://b.example:80", "b.example:90", "0.0.0.0:90"),
+            (settings.Advertise, settings.PeerAdvertise, settings.PeerListen)
+        );
         Assert.Equal(["x.example", "*"], settings.AllowedHosts.AsEnumerable());
-        Assert.Equal((1000, 60_000, 120_000, 250),
-            (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.RequestTimeoutMs));
-        Assert.Equal((1L << 30, 7, 9), (settings.SnapshotLogBytes, settings.RequestsPerSecond, settings.MaxConnections));
+        Assert.Equal(
+            (1000, 60_000, 120_000, 250),
+            (
+                settings.HeartbeatMs,
+                settings.MinElectionTimeoutMs,
+                settings.MaxElectionTimeoutMs,
+                settings.RequestTimeoutMs
+            )
+        );
+        Assert.Equal(
+            (1L << 30, 7, 9),
+            (settings.SnapshotLogBytes, settings.RequestsPerSecond, settings.MaxConnections)
+        );
         Assert.True(settings.IsInsecure);
     }
 
@@ -82,7 +152,18 @@ public sealed class SettingsLoaderTests : IDisposable
     public void Load_NoPeerListen_UsesTheEntryInCluster()
     {
         Assert.Equal("127.0.0.1:7503", Load("--name", "n3", "--cluster", Three).PeerListen);
-        Assert.Equal("n3.example:1", Load("--name", "n3", "--insecure", "--peer-listen", "0.0.0.0:1", "--cluster", "n3=n3.example:1").PeerAdvertise);
+        Assert.Equal(
+            "n3.example:1",
+            Load(
+                "--name",
+                "n3",
+                "--insecure",
+                "--peer-listen",
+                "0.0.0.0:1",
+                "--cluster",
+                "n3=n3.example:1"
+            ).PeerAdvertise
+        );
     }
 
     [Fact]
@@ -90,17 +171,27 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         ServerSettings settings = Load("--election-timeout-min", "150ms");
 
-        Assert.Equal((50, 150, 300), (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs));
+        Assert.Equal(
+            (50, 150, 300),
+            (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs)
+        );
     }
 
     [Fact]
     public void Load_FlagEnvironmentAndFile_FlagWinsThenEnvironment()
     {
-        string file = Write("""
+        string file = Write(
+            """
             {"name": "file", "heartbeat-interval": "11ms", "rate-limit": 5, "insecure": true, "listen": ["http://127.0.0.1:1", "http://127.0.0.1:2"],
             "Logging": {"LogLevel": {"Default": "Warning"}}}
-            """);
-        Dictionary<string, string> environment = new() { ["RAFTSTORE_NAME"] = "environment", ["RAFTSTORE_HEARTBEAT_INTERVAL"] = "12ms", ["HOME"] = "/root" };
+            """
+        );
+        Dictionary<string, string> environment = new()
+        {
+            ["RAFTSTORE_NAME"] = "environment",
+            ["RAFTSTORE_HEARTBEAT_INTERVAL"] = "12ms",
+            ["HOME"] = "/root",
+        };
 
         ServerSettings settings = Load(["--name", "flag"], environment, file);
 
@@ -125,7 +216,9 @@ public sealed class SettingsLoaderTests : IDisposable
         };
 
         Assert.Equal("n1", Load([], environment, Missing).Name);
-        Assert.Throws<SettingsException>(() => Load([], new Dictionary<string, string> { ["RAFTSTORE_PEER_PORT"] = "7500" }, Missing));
+        Assert.Throws<SettingsException>(() =>
+            Load([], new Dictionary<string, string> { ["RAFTSTORE_PEER_PORT"] = "7500" }, Missing)
+        );
     }
 
     [Theory]
@@ -143,7 +236,10 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--heartbeat-interval 1.5s", "--heartbeat-interval '1.5s'")]
     [InlineData("--heartbeat-interval -1s", "--heartbeat-interval '-1s'")]
     [InlineData("--heartbeat-interval 9ms", "10ms to 60000ms")]
-    [InlineData("--heartbeat-interval 400ms", "--heartbeat-interval 400ms is too long: use at most 333ms, or raise --election-timeout-min.")]
+    [InlineData(
+        "--heartbeat-interval 400ms",
+        "--heartbeat-interval 400ms is too long: use at most 333ms, or raise --election-timeout-min."
+    )]
     [InlineData("--election-timeout-min 3s --election-timeout-max 2s", "--election-timeout-min (3000ms) is above")]
     [InlineData("--election-timeout-min 1d", "--election-timeout-min '1d'")]
     [InlineData("--election-timeout-max 11m", "--election-timeout-max '11m'")]
@@ -162,14 +258,20 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--listen https://127.0.0.1:7400", "--tls-cert")]
     [InlineData("--listen http://127.0.0.1:7400 --tls-cert a --tls-key b", "use https://")]
     [InlineData("--login-ttl 501h", "--login-ttl")]
-    [InlineData("--enable-fault-injection --listen https://10.1.2.3:1 --tls-cert a --tls-key b --tls-client-ca c --tls-client-auth required", "--insecure")]
+    [InlineData(
+        "--enable-fault-injection --listen https://10.1.2.3:1 --tls-cert a --tls-key b --tls-client-ca c --tls-client-auth required",
+        "--insecure"
+    )]
     [InlineData("--tls-cert a", "--tls-key is missing: --tls-cert needs it.")]
     [InlineData("--peer-tls-cert a --peer-tls-key b", "--peer-tls-ca is missing")]
     [InlineData("--peer-trust n4", "has no effect without --peer-tls-ca")]
     [InlineData("--peer-trust n4:7500", "without a port")]
     [InlineData("--tls-cert a --tls-key b --tls-client-auth required", "--tls-client-ca")]
     [InlineData("--listen http://localhost:0", "two addresses")]
-    [InlineData("--listen http://0.0.0.0:7400", "--listen 0.0.0.0 is open to other machines: use 127.0.0.1, or --tls-cert, or --insecure.")]
+    [InlineData(
+        "--listen http://0.0.0.0:7400",
+        "--listen 0.0.0.0 is open to other machines: use 127.0.0.1, or --tls-cert, or --insecure."
+    )]
     [InlineData("--listen http://10.1.2.3:7400", "--insecure")]
     [InlineData("--listen http://node.example:7400 --insecure", "--advertise")]
     [InlineData("--listen http://127.0.0.1:1,http://127.0.0.1:1", "twice")]
@@ -204,7 +306,10 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--name n1 --cluster n1=a:1,n1=b:1", "n1 twice")]
     [InlineData("--name n1 --cluster n1=A:1,n2=a:1", "same address")]
     [InlineData("--name n1 --cluster n1=a.example:1", "--peer-listen is missing")]
-    [InlineData("--name n1 --cluster n1=127.0.0.1:7501,n2=127.0.0.1:7502 --listen http://127.0.0.1:0", "--advertise is missing")]
+    [InlineData(
+        "--name n1 --cluster n1=127.0.0.1:7501,n2=127.0.0.1:7502 --listen http://127.0.0.1:0",
+        "--advertise is missing"
+    )]
     [InlineData("--join http://x:1", "--name is missing")]
     [InlineData("--name n4 --join x:1", "use http://HOST:PORT")]
     [InlineData("--name n1 --join http://x:1 --cluster n1=127.0.0.1:7501", "contradict each other")]
@@ -215,7 +320,10 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--read-replica", "--read-replica joins a running cluster")]
     [InlineData("--dead-member-timeout 0s", "must be from 1000ms")]
     [InlineData("--bootstrap-expect 3", "--bootstrap-expect needs --discover")]
-    [InlineData("--name a --discover dns://x:1 --bootstrap-expect 0", "--bootstrap-expect '0' must be a whole number from 1 to 15")]
+    [InlineData(
+        "--name a --discover dns://x:1 --bootstrap-expect 0",
+        "--bootstrap-expect '0' must be a whole number from 1 to 15"
+    )]
     [InlineData("--name a --discover dns://x:1 --bootstrap-expect 16", "from 1 to 15")]
     [InlineData("--name a --discover dns://x:1 --join http://x:1", "--discover and --join both say")]
     [InlineData("--name n1 --discover dns://x:1 --cluster n1=127.0.0.1:7501", "--discover and --cluster both say")]
@@ -239,7 +347,10 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         string cluster = string.Join(',', Enumerable.Range(1, 16).Select(number => $"n{number}=127.0.0.1:{number}"));
 
-        Assert.Contains("16 members", Assert.Throws<SettingsException>(() => Load("--name", "n1", "--cluster", cluster)).Message);
+        Assert.Contains(
+            "16 members",
+            Assert.Throws<SettingsException>(() => Load("--name", "n1", "--cluster", cluster)).Message
+        );
     }
 
     [Theory]
@@ -249,12 +360,18 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("RAFTSTORE_INSECURE", "yes", "RAFTSTORE_INSECURE 'yes'")]
     [InlineData("RAFTSTORE_JOIN", "http://x", "RAFTSTORE_JOIN")]
     public void Load_BadEnvironment_IsNamed(string name, string value, string named) =>
-        Assert.Contains(named, Assert.Throws<SettingsException>(() => Load([], new() { [name] = value }, Missing)).Message);
+        Assert.Contains(
+            named,
+            Assert.Throws<SettingsException>(() => Load([], new() { [name] = value }, Missing)).Message
+        );
 
     [Theory]
     [InlineData("""{"hartbeat": "1s"}""", "'hartbeat' in appsettings.json")]
     [InlineData("""{"heartbeat-interval": "fast"}""", "heartbeat-interval in appsettings.json 'fast'")]
-    [InlineData("""{"heartbeat-interval": {"value": 1}}""", "heartbeat-interval in appsettings.json '1' is not a duration")]
+    [InlineData(
+        """{"heartbeat-interval": {"value": 1}}""",
+        "heartbeat-interval in appsettings.json '1' is not a duration"
+    )]
     [InlineData("""{"name": {"deep": {"er": 1}}}""", "'name' in appsettings.json")]
     [InlineData("""{"name": """, "cannot be read")]
     [InlineData("[]", "cannot be read")]
@@ -295,8 +412,12 @@ public sealed class SettingsLoaderTests : IDisposable
     }
 
     [Fact]
-    public void Help_EveryExample_IsValid() => Assert.All(ServerHelp.Examples.ReplaceLineEndings("\n").Split("\n\n"), example =>
-        Assert.NotNull(Load(example.Split("\nraftstore")[1].Split([' ', '\\', '\n'], StringSplitOptions.RemoveEmptyEntries))));
+    public void Help_EveryExample_IsValid() =>
+        Assert.All(ServerHelp.Examples.ReplaceLineEndings("\n").Split("\n\n"), example =>
+            Assert.NotNull(
+                Load(example.Split("\nraftstore")[1].Split([' ', '\\', '\n'], StringSplitOptions.RemoveEmptyEntries))
+            )
+        );
 
     [Fact]
     public void Version_Asked_IsPrinted()
@@ -319,7 +440,10 @@ public sealed class SettingsLoaderTests : IDisposable
             ["ETCD_SERVICE_HOST"] = "10.96.0.9",
         };
 
-        Assert.Equal(["ETCD_NAME", "ETCD_INITIAL_CLUSTER"], EtcdSettings.VariablesIn(name => environment.GetValueOrDefault(name)));
+        Assert.Equal(
+            ["ETCD_NAME", "ETCD_INITIAL_CLUSTER"],
+            EtcdSettings.VariablesIn(name => environment.GetValueOrDefault(name))
+        );
     }
 
     private string Missing => _directory.PathOf("none.json");
@@ -334,5 +458,6 @@ public sealed class SettingsLoaderTests : IDisposable
     private ServerSettings Load(params string[] arguments) => Load(arguments, [], Missing);
 
     private static ServerSettings Load(string[] arguments, Dictionary<string, string> environment, string file) =>
-        SettingSources.Load(arguments, environment, file, TextWriter.Null) ?? throw new InvalidOperationException("No settings.");
+        SettingSources.Load(arguments, environment, file, TextWriter.Null)
+        ?? throw new InvalidOperationException("No settings.");
 }

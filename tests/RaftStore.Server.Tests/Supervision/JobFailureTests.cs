@@ -22,7 +22,9 @@ using WatchReader = RaftStore.Server.Tests.Support.WatchReader;
 
 namespace RaftStore.Server.Tests.Supervision;
 
-/// <summary>Makes each job of an embedded server throw (ADR 60). An exception that escaped would end this process.</summary>
+/// <summary>
+/// Makes each job of an embedded server throw (ADR 60). An exception that escaped would end this process.
+/// </summary>
 public sealed class JobFailureTests : IDisposable
 {
     private const string Bug = "This stands for a bug.";
@@ -37,7 +39,8 @@ public sealed class JobFailureTests : IDisposable
     private readonly ConcurrentDictionary<Job, int> _runs = [];
     private volatile Job[] _failing = [];
 
-    public static TheoryData<string> CriticalJobs => [.. All.Where(job => job.Kind == JobKind.Critical).Select(job => job.Name)];
+    public static TheoryData<string> CriticalJobs =>
+        [.. All.Where(job => job.Kind == JobKind.Critical).Select(job => job.Name)];
 
     public void Dispose()
     {
@@ -53,7 +56,12 @@ public sealed class JobFailureTests : IDisposable
 
         await using RaftStoreServer server = await StartAsync();
 
-        Assert.Equal(Bug, (await Assert.ThrowsAsync<InvalidCastException>(() => server.Completion.WaitAsync(Eventually.Deadline))).Message);
+        Assert.Equal(
+            Bug,
+            (
+                await Assert.ThrowsAsync<InvalidCastException>(() => server.Completion.WaitAsync(Eventually.Deadline))
+            ).Message
+        );
     }
 
     [Theory]
@@ -70,33 +78,54 @@ public sealed class JobFailureTests : IDisposable
             : _http.PutAsJsonAsync("/v1/auth/users/ada", new { password = "secret" });
 
         await Assert.ThrowsAsync<KvInvariantException>(() => server.Completion.WaitAsync(Eventually.Deadline));
-        await request.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await request.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+        );
     }
 
-    // The injector's thread starts before any failpoint, so DelayedActionQueueTests makes it throw. Only the program notifies systemd.
+    // The injector's thread starts before any failpoint, so DelayedActionQueueTests makes it throw. Only the program
+    // notifies systemd.
     [Fact]
     public async Task SideJobs_AllKeepThrowing_AreNamedAndStartAgain()
     {
-        Job[] jobs = [.. All.Where(job => job.Kind == JobKind.Side).Except([Job.FaultInjection, Job.ReadyNotification])];
+        Job[] jobs =
+        [
+            .. All.Where(job => job.Kind == JobKind.Side).Except([Job.FaultInjection, Job.ReadyNotification]),
+        ];
         using RaftStoreTestCertificates ca = new("test");
         _failing = jobs;
-        await using RaftStoreServer server = await StartReadyAsync(
-            [.. PeerFlags(ca, "n1"), ("backup-to", _directory.PathOf("backups")), ("audit-log", _directory.PathOf("audit.log"))]);
-        await using RaftStoreServer joiner = await RaftStoreServer.StartAsync(Options([.. PeerFlags(ca, "n2"), ("join", $"{server.ClientUrls[0]}")]));
+        await using RaftStoreServer server = await StartReadyAsync([
+            .. PeerFlags(ca, "n1"),
+            ("backup-to", _directory.PathOf("backups")),
+            ("audit-log", _directory.PathOf("audit.log")),
+        ]);
+        await using RaftStoreServer joiner = await RaftStoreServer.StartAsync(
+            Options([.. PeerFlags(ca, "n2"), ("join", $"{server.ClientUrls[0]}")])
+        );
 
         await RunJobsUntilAsync(server, () => jobs.All(job => _failures.GetValueOrDefault(job) >= 2));
 
         await (await _http.PutAsync("/v1/kv/key", "value")).AssertSuccessAsync();
         string ready = await _http.GetStringAsync("/readyz?verbose");
         Assert.All(jobs, job => Assert.Matches($"jobs .*{job.Name}", ready));
-        Assert.All(jobs, job => Assert.Contains(_log.Lines, line => line.Contains($"'{job.Name}'") && line.EndsWith(Bug)));
-        Assert.Contains("raftstore_health_check_failing{check=\"jobs\",impact=\"warning\"} 1\n", await _http.GetStringAsync("/metrics"));
-        Assert.Matches("warning +jobs +n1", (await InProcessKvctl.RunAsync("doctor", "--endpoints", $"{server.ClientUrls[0]}")).Output);
+        Assert.All(jobs, job =>
+            Assert.Contains(_log.Lines, line => line.Contains($"'{job.Name}'") && line.EndsWith(Bug))
+        );
+        Assert.Contains(
+            "raftstore_health_check_failing{check=\"jobs\",impact=\"warning\"} 1\n",
+            await _http.GetStringAsync("/metrics")
+        );
+        Assert.Matches(
+            "warning +jobs +n1",
+            (await InProcessKvctl.RunAsync("doctor", "--endpoints", $"{server.ClientUrls[0]}")).Output
+        );
 
         _failing = [];
         await RunJobsUntilAsync(server, () => jobs.All(_runs.ContainsKey));
         await joiner.WaitUntilReadyAsync().WaitAsync(Eventually.Deadline);
-        await Eventually.HoldsAsync("the put is recorded", () => File.ReadAllText(_directory.PathOf("audit.log")).Contains("\"key\":\"key\""));
+        await Eventually.HoldsAsync("the put is recorded", () =>
+            File.ReadAllText(_directory.PathOf("audit.log")).Contains("\"key\":\"key\"")
+        );
     }
 
     [Fact]
@@ -111,7 +140,9 @@ public sealed class JobFailureTests : IDisposable
 
         await Assert.ThrowsAsync<HttpRequestException>(() => _http.GetAsync("/v1/status"));
         await Assert.ThrowsAsync<HttpRequestException>(() => _http.GetAsync($"http://{server.PeerAddress}"));
-        await Eventually.HoldsAsync("the open watch has ended", () => server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0);
+        await Eventually.HoldsAsync("the open watch has ended", () =>
+            server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0
+        );
 
         _failing = [];
         await (await _http.PutAsync("/v1/kv/a", "1")).AssertSuccessAsync();
@@ -136,7 +167,9 @@ public sealed class JobFailureTests : IDisposable
         Assert.Equal(["put:a=1"], (await watch.ReadChangeAsync()).Changes);
         Assert.Null(await watch.ReadAsync().WaitAsync(Eventually.Deadline));
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(idle.NextAsync)).StatusCode);
-        await Eventually.HoldsAsync("the memory is released", () => server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0);
+        await Eventually.HoldsAsync("the memory is released", () =>
+            server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0
+        );
         _failing = [];
         await etcd.PutAsync("a", "2");
         (WatchReader resumed, _) = await WatchReader.StartAsync(_http, "key=a", revision);
@@ -154,10 +187,19 @@ public sealed class JobFailureTests : IDisposable
         LockResponse held = await etcd.CallAsync(EtcdMethods.Lock, request);
         _failing = [Job.LockWaits];
 
-        Task<LockResponse> waiting = etcd.CallAsync(EtcdMethods.Lock, request with { Lease = await etcd.GrantAsync(3600) });
+        Task<LockResponse> waiting = etcd.CallAsync(
+            EtcdMethods.Lock,
+            request with
+            {
+                Lease = await etcd.GrantAsync(3600),
+            }
+        );
 
         await Eventually.HoldsAsync("the job has failed again", () => _failures.GetValueOrDefault(Job.LockWaits) >= 2);
-        Assert.Equal(HttpStatusCode.Conflict, (await _http.PostAsJsonAsync("/v1/locks/job", new { ttl = "1h", wait = "300ms" })).StatusCode);
+        Assert.Equal(
+            HttpStatusCode.Conflict,
+            (await _http.PostAsJsonAsync("/v1/locks/job", new { ttl = "1h", wait = "300ms" })).StatusCode
+        );
         Assert.False(waiting.IsCompleted);
         await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
         await waiting;
@@ -172,7 +214,10 @@ public sealed class JobFailureTests : IDisposable
 
         // The first failure wakes the request, which then renews its lease.
         _failing = [Job.LockWaits, Job.LeaseBatches];
-        using HttpResponseMessage failed = await _http.PostAsJsonAsync("/v1/locks/job", new { ttl = "1h", wait = "1m" });
+        using HttpResponseMessage failed = await _http.PostAsJsonAsync(
+            "/v1/locks/job",
+            new { ttl = "1h", wait = "1m" }
+        );
 
         Assert.Equal(HttpStatusCode.InternalServerError, failed.StatusCode);
         await Eventually.HoldsAsync("only the holder is left", async () => (await etcd.ListAsync("job/")).Count == 1);
@@ -191,13 +236,19 @@ public sealed class JobFailureTests : IDisposable
         await etcd.PutAsync("a", "1");
 
         Assert.Contains("Unexpected error", (await Assert.ThrowsAsync<RpcException>(watch.NextAsync)).Message);
-        await Eventually.HoldsAsync("the memory is released", () => server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0);
+        await Eventually.HoldsAsync("the memory is released", () =>
+            server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0
+        );
     }
 
     [Fact]
     public async Task LoggerOfTheApplication_AlwaysThrows_TheServerServesAndStops()
     {
-        RaftStoreServerOptions options = new() { DataDirectory = _directory.PathOf("data"), LoggerFactory = new LoggerFactory([new BrokenLogger()]) };
+        RaftStoreServerOptions options = new()
+        {
+            DataDirectory = _directory.PathOf("data"),
+            LoggerFactory = new LoggerFactory([new BrokenLogger()]),
+        };
 
         // The second start needs the directory that the first has locked.
         for (int start = 0; start < 2; start++)
@@ -214,7 +265,11 @@ public sealed class JobFailureTests : IDisposable
     {
         using RaftStoreTestCertificates ca = new("test");
         TlsPaths files = ca.IssueFiles("server", "localhost");
-        await using RaftStoreServer server = await StartReadyAsync(("listen", "https://127.0.0.1:0"), ("tls-cert", files.Certificate), ("tls-key", files.Key));
+        await using RaftStoreServer server = await StartReadyAsync(
+            ("listen", "https://127.0.0.1:0"),
+            ("tls-cert", files.Certificate),
+            ("tls-key", files.Key)
+        );
         using TcpClient client = new();
         await client.ConnectAsync(IPAddress.Loopback, server.ClientUrls[0].Port);
 
@@ -246,7 +301,9 @@ public sealed class JobFailureTests : IDisposable
         Accounts accounts = await Accounts.EnableAsync(_http);
         _failing = [Job.AccessCheck];
 
-        using HttpResponseMessage stream = await _http.SendAsync(Accounts.Request(accounts.Root, "POST /v3/watch", """{"create_request":{"key":"YQ=="}}"""));
+        using HttpResponseMessage stream = await _http.SendAsync(
+            Accounts.Request(accounts.Root, "POST /v3/watch", """{"create_request":{"key":"YQ=="}}""")
+        );
 
         Assert.Contains("the credential of this stream has ended", await stream.Content.ReadAsStringAsync());
     }
@@ -273,30 +330,44 @@ public sealed class JobFailureTests : IDisposable
         TlsPaths files = ca.IssueFiles(name, name);
         return
         [
-            ("name", name), ("listen", $"http://127.0.0.1:{Ports.Next()}"), ("peer-listen", $"127.0.0.1:{Ports.Next()}"),
-            ("peer-tls-cert", files.Certificate), ("peer-tls-key", files.Key), ("peer-tls-ca", ca.CaFile),
+            ("name", name),
+            ("listen", $"http://127.0.0.1:{Ports.Next()}"),
+            ("peer-listen", $"127.0.0.1:{Ports.Next()}"),
+            ("peer-tls-cert", files.Certificate),
+            ("peer-tls-key", files.Key),
+            ("peer-tls-ca", ca.CaFile),
         ];
     }
 
-    private RaftStoreServerOptions Options((string, string)[] flags, Action<Job>? failpoint = null) => new()
-    {
-        DataDirectory = "/data",
-        FileSystem = new MemoryFileSystem(),
-        Flags = flags.Append(("request-timeout", "1m")).ToDictionary(),
-        LoggerFactory = _log,
-        ConfigureWebHost = web => web.ConfigureServices(services =>
+    private RaftStoreServerOptions Options((string, string)[] flags, Action<Job>? failpoint = null) =>
+        new()
         {
-            services.Select(service => service.ImplementationInstance).OfType<NodeHost>().First().Supervisor.Failpoint = failpoint;
-            services.AddSingleton<IPasswordHasher<string>>(_hasher);
-        }),
-    };
+            DataDirectory = "/data",
+            FileSystem = new MemoryFileSystem(),
+            Flags = flags.Append(("request-timeout", "1m")).ToDictionary(),
+            LoggerFactory = _log,
+            ConfigureWebHost = web =>
+                web.ConfigureServices(services =>
+                {
+                    services
+                        .Select(service => service.ImplementationInstance)
+                        .OfType<NodeHost>()
+                        .First()
+                        .Supervisor.Failpoint = failpoint;
+                    services.AddSingleton<IPasswordHasher<string>>(_hasher);
+                }),
+        };
 
     /// <summary>Gives work to the jobs that run only on demand.</summary>
     private async Task RunJobsUntilAsync(RaftStoreServer server, Func<bool> condition)
     {
         ProgressNotifier progress = server.Services.GetRequiredService<WatchService>().Progress;
         ProgressSubscription watch = progress.Subscribe(new WakeSignal());
-        QueuedRequest request = new(server.Services.GetRequiredService<FairQueuing>().Levels[0], new RequestFlowId("test", 0), cost: 1);
+        QueuedRequest request = new(
+            server.Services.GetRequiredService<FairQueuing>().Levels[0],
+            new RequestFlowId("test", 0),
+            cost: 1
+        );
         await request;
         request.Seats.Release(isSample: false);
         MemoryLimiter memory = server.Services.GetRequiredService<MemoryBudget>().Requests;
@@ -319,7 +390,8 @@ public sealed class JobFailureTests : IDisposable
         return server;
     }
 
-    private Task<RaftStoreServer> StartAsync(params (string, string)[] flags) => RaftStoreServer.StartAsync(Options(flags, Failpoint));
+    private Task<RaftStoreServer> StartAsync(params (string, string)[] flags) =>
+        RaftStoreServer.StartAsync(Options(flags, Failpoint));
 
     private void Failpoint(Job job)
     {
@@ -340,12 +412,15 @@ public sealed class JobFailureTests : IDisposable
 
         public bool IsEnabled(LogLevel logLevel) => true;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            throw new InvalidCastException(Bug);
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => throw new InvalidCastException(Bug);
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 
     /// <summary>Lets a test throw within a handler.</summary>
@@ -353,6 +428,7 @@ public sealed class JobFailureTests : IDisposable
     {
         public Exception? Failure { get; set; }
 
-        public override string HashPassword(string user, string password) => Failure is null ? base.HashPassword(user, password) : throw Failure;
+        public override string HashPassword(string user, string password) =>
+            Failure is null ? base.HashPassword(user, password) : throw Failure;
     }
 }

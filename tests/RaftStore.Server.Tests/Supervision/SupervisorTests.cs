@@ -21,19 +21,21 @@ public sealed class SupervisorTests
     // A side job's own timeout must not end it for good.
     [Fact]
     public void SideJob_KeepsFailing_StartsAgainAfterGrowingPauses() => SimulatedCluster.Run(nodes: 1, async cluster =>
-    {
-        Supervisor supervisor = Supervisors.Reporting(_ => { }, cluster.Nodes[0].Host!.Time);
-        List<long> startsMs = [];
-
-        await supervisor.RunAsync(Job.Discovery, () =>
         {
-            startsMs.Add(supervisor.NowMs);
-            return startsMs.Count < 10 ? throw new TaskCanceledException() : Task.CompletedTask;
-        });
+            Supervisor supervisor = Supervisors.Reporting(_ => { }, cluster.Nodes[0].Host!.Time);
+            List<long> startsMs = [];
 
-        IEnumerable<double> pauses = startsMs.Zip(startsMs.Skip(1), (before, after) => Math.Round((after - before) / 1000.0, 1));
-        Assert.Equal([0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 6.4, 10, 10], pauses);
-    });
+            await supervisor.RunAsync(Job.Discovery, () =>
+            {
+                startsMs.Add(supervisor.NowMs);
+                return startsMs.Count < 10 ? throw new TaskCanceledException() : Task.CompletedTask;
+            });
+
+            IEnumerable<double> pauses = startsMs.Zip(startsMs.Skip(1), (before, after) =>
+                Math.Round((after - before) / 1000.0, 1)
+            );
+            Assert.Equal([0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 6.4, 10, 10], pauses);
+        });
 
     [Fact]
     public void Timer_KeepsFailing_SkipsTicksAndIsNamedUntilItHasRecovered()
@@ -71,7 +73,11 @@ public sealed class SupervisorTests
     {
         int cleanups = 0;
 
-        Task running = _supervisor.RunAsync(new Job("job", kind), () => throw new InvalidCastException(), _ => cleanups++);
+        Task running = _supervisor.RunAsync(
+            new Job("job", kind),
+            () => throw new InvalidCastException(),
+            _ => cleanups++
+        );
 
         Assert.Equal(1, cleanups);
         Assert.Equal(kind != JobKind.Side, running.IsCompletedSuccessfully);

@@ -4,11 +4,19 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>A request whose body and end the test decides. A reader of the body runs inside <see cref="SendAsync"/>.</summary>
+/// <summary>
+/// A request whose body and end the test decides. A reader of the body runs inside <see cref="SendAsync"/>.
+/// </summary>
 internal sealed class ManualRequest : HttpResponseFeature, IRequestBodyPipeFeature
 {
     private readonly List<object> _held = [];
-    private readonly Pipe _body = new(new PipeOptions(readerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, useSynchronizationContext: false));
+    private readonly Pipe _body = new(
+        new PipeOptions(
+            readerScheduler: PipeScheduler.Inline,
+            pauseWriterThreshold: 0,
+            useSynchronizationContext: false
+        )
+    );
 
     public ManualRequest()
     {
@@ -20,7 +28,10 @@ internal sealed class ManualRequest : HttpResponseFeature, IRequestBodyPipeFeatu
 
     public PipeReader Reader => field ??= new AbortableReader(this, _body.Reader);
 
-    /// <summary>True if the client has reset its stream, but the pending read has not resumed yet. Kestrel 10.0's reader throws from then on.</summary>
+    /// <summary>
+    /// True if the client has reset its stream, but the pending read has not resumed yet. Kestrel 10.0's reader throws
+    /// from then on.
+    /// </summary>
     public bool IsAborted { get; set; }
 
     public async Task SendAsync(int bytes, bool isLast = false)
@@ -41,13 +52,15 @@ internal sealed class ManualRequest : HttpResponseFeature, IRequestBodyPipeFeatu
     {
         private PipeReader Body => request.IsAborted ? throw new IOException("The request stream was aborted.") : body;
 
-        public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) => Body.ReadAsync(cancellationToken);
+        public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) =>
+            Body.ReadAsync(cancellationToken);
 
         public override bool TryRead(out ReadResult result) => Body.TryRead(out result);
 
         public override void AdvanceTo(SequencePosition consumed) => Body.AdvanceTo(consumed);
 
-        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => Body.AdvanceTo(consumed, examined);
+        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
+            Body.AdvanceTo(consumed, examined);
 
         public override void CancelPendingRead() => Body.CancelPendingRead();
 

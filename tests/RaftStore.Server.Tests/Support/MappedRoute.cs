@@ -13,17 +13,28 @@ internal sealed record MappedRoute(string Path, string[] Methods, EndpointPolicy
 
     /// <summary>All routes of a server.</summary>
     public static MappedRoute[] Of(TestServer server) =>
-    [
-        .. server.Service<EndpointDataSource>().Endpoints.Cast<RouteEndpoint>()
-            .GroupBy(endpoint => (Path: endpoint.RoutePattern.RawText!, PolicyOf(endpoint).Permission, PolicyOf(endpoint).NodeState))
-            .Select(same => Of(same.Key.Path, [.. same])),
-    ];
+        [
+            .. server
+                .Service<EndpointDataSource>()
+                .Endpoints.Cast<RouteEndpoint>()
+                .GroupBy(endpoint =>
+                    (Path: endpoint.RoutePattern.RawText!, PolicyOf(endpoint).Permission, PolicyOf(endpoint).NodeState)
+                )
+                .Select(same => Of(same.Key.Path, [.. same])),
+        ];
 
-    private static EndpointPolicy PolicyOf(RouteEndpoint endpoint) => endpoint.Metadata.GetRequiredMetadata<EndpointPolicy>();
+    private static EndpointPolicy PolicyOf(RouteEndpoint endpoint) =>
+        endpoint.Metadata.GetRequiredMetadata<EndpointPolicy>();
 
-    private static MappedRoute Of(string path, RouteEndpoint[] endpoints) => new(
-        path,
-        [.. endpoints.SelectMany(endpoint => endpoint.Metadata.GetRequiredMetadata<IHttpMethodMetadata>().HttpMethods)],
-        PolicyOf(endpoints[0]),
-        endpoints[0].Metadata.GetMetadata<EtcdMethod>());
+    private static MappedRoute Of(string path, RouteEndpoint[] endpoints) =>
+        new(
+            path,
+            [
+                .. endpoints.SelectMany(endpoint =>
+                    endpoint.Metadata.GetRequiredMetadata<IHttpMethodMetadata>().HttpMethods
+                ),
+            ],
+            PolicyOf(endpoints[0]),
+            endpoints[0].Metadata.GetMetadata<EtcdMethod>()
+        );
 }

@@ -18,9 +18,11 @@ internal static class RawHttp
 {
     private const int TimeoutMs = 60_000;
 
-    /// <summary>Sends head and body, and reads until the server closes. The head must ask the server to close.</summary>
-    public static async Task<RawResponse> SendAsync(Uri server, string head, byte[] body)
-        => Parse(await ExchangeAsync(server, [.. Encoding.Latin1.GetBytes(head), .. body]));
+    /// <summary>
+    /// Sends head and body, and reads until the server closes. The head must ask the server to close.
+    /// </summary>
+    public static async Task<RawResponse> SendAsync(Uri server, string head, byte[] body) =>
+        Parse(await ExchangeAsync(server, [.. Encoding.Latin1.GetBytes(head), .. body]));
 
     /// <summary>Sends bytes, and reads until the server closes.</summary>
     public static async Task<byte[]> ExchangeAsync(Uri server, byte[] request)
@@ -50,7 +52,11 @@ internal static class RawHttp
 
         byte[] body = bytes[(headEnd + 4)..];
         int status = int.Parse(lines[0].Split(' ')[1]);
-        return new RawResponse(status, headers, headers.TryGetValue("Transfer-Encoding", out string? coding) && coding == "chunked" ? Unchunk(body) : body);
+        return new RawResponse(
+            status,
+            headers,
+            headers.TryGetValue("Transfer-Encoding", out string? coding) && coding == "chunked" ? Unchunk(body) : body
+        );
     }
 
     private static byte[] Unchunk(byte[] body)
@@ -61,7 +67,11 @@ internal static class RawHttp
         {
             int end = place + body.AsSpan(place).IndexOf("\r\n"u8);
             Assert.True(end >= place, "The last chunk is missing: the response is incomplete.");
-            int length = int.Parse(Encoding.ASCII.GetString(body, place, end - place), NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+            int length = int.Parse(
+                Encoding.ASCII.GetString(body, place, end - place),
+                NumberStyles.HexNumber,
+                CultureInfo.InvariantCulture
+            );
             if (length == 0)
             {
                 return whole.ToArray();

@@ -2,7 +2,10 @@ using System.Net.Sockets;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>An HTTP/2 client that gives its streams no flow-control window until it is told to. So it gets headers and resets, but no bodies.</summary>
+/// <summary>
+/// An HTTP/2 client that gives its streams no flow-control window until it is told to. So it gets headers and resets,
+/// but no bodies.
+/// </summary>
 internal sealed class RawHttp2 : IDisposable
 {
     private readonly TcpClient _socket;
@@ -38,7 +41,12 @@ internal sealed class RawHttp2 : IDisposable
         _open.Add(_lastStream);
         _unanswered.Add(_lastStream);
         (string, string)[] headers =
-            [(":method", request.Method.Method), (":scheme", "http"), (":path", request.RequestUri!.PathAndQuery), (":authority", "localhost")];
+        [
+            (":method", request.Method.Method),
+            (":scheme", "http"),
+            (":path", request.RequestUri!.PathAndQuery),
+            (":authority", "localhost"),
+        ];
         if (request.Content is not { } content)
         {
             await WriteAsync(Http2Frame.Headers(_lastStream, headers, ends: true));
@@ -47,14 +55,18 @@ internal sealed class RawHttp2 : IDisposable
 
         byte[] body = await content.ReadAsByteArrayAsync();
         headers = [.. headers, ("content-type", content.Headers.ContentType!.MediaType!)];
-        await WriteAsync([.. Http2Frame.Headers(_lastStream, headers, ends: false), .. Http2Frame.Data(_lastStream, body, ends)]);
+        await WriteAsync([
+            .. Http2Frame.Headers(_lastStream, headers, ends: false),
+            .. Http2Frame.Data(_lastStream, body, ends),
+        ]);
     }
 
     /// <summary>Ends the unfinished body of the last request.</summary>
     public Task EndBodyAsync() => WriteAsync(Http2Frame.Data(_lastStream, [], ends: true));
 
     /// <summary>Lets the server send all bodies.</summary>
-    public Task OpenWindowsAsync() => WriteAsync([.. Http2Frame.InitialWindow(1 << 30), .. Http2Frame.WindowUpdate(0, 1 << 30)]);
+    public Task OpenWindowsAsync() =>
+        WriteAsync([.. Http2Frame.InitialWindow(1 << 30), .. Http2Frame.WindowUpdate(0, 1 << 30)]);
 
     /// <summary>Resets all open streams.</summary>
     public Task CancelAllAsync()

@@ -15,9 +15,14 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>A complete node in this process, with a real data directory. It uses Kestrel, because the API reads raw targets and counts sockets.</summary>
-/// <remarks>The factory's host is an embedded <see cref="RaftStoreServer"/>. The program's entry point is not used, because it takes over the process's
-/// signals and exit.</remarks>
+/// <summary>
+/// A complete node in this process, with a real data directory. It uses Kestrel, because the API reads raw targets and
+/// counts sockets.
+/// </summary>
+/// <remarks>
+/// The factory's host is an embedded <see cref="RaftStoreServer"/>. The program's entry point is not used, because it
+/// takes over the process's signals and exit.
+/// </remarks>
 internal sealed class TestServer : WebApplicationFactory<TestServer>
 {
     private readonly TempDirectory _data = new();
@@ -62,22 +67,32 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     }
 
     /// <summary>Starts a node.</summary>
-    public static TestServer Start(params (string Name, string Value)[] settings) => new(settings, log: null, configure: null);
+    public static TestServer Start(params (string Name, string Value)[] settings) =>
+        new(settings, log: null, configure: null);
 
     /// <summary>Starts a node whose web host the test changes.</summary>
-    public static TestServer StartWith(Action<IWebHostBuilder> configure, params (string Name, string Value)[] settings) => new(settings, log: null, configure);
+    public static TestServer StartWith(
+        Action<IWebHostBuilder> configure,
+        params (string Name, string Value)[] settings
+    ) => new(settings, log: null, configure);
 
     /// <summary>Starts a node that writes all its log lines to <paramref name="log"/>.</summary>
-    public static TestServer StartLogging(ILoggerFactory? log, params (string Name, string Value)[] settings) => new(settings, log, configure: null);
+    public static TestServer StartLogging(ILoggerFactory? log, params (string Name, string Value)[] settings) =>
+        new(settings, log, configure: null);
 
     /// <summary>A service of the server.</summary>
     public T Service<T>()
         where T : notnull => Services.GetRequiredService<T>();
 
-    /// <summary>Waits until the leader has set the quota from its memory. That happens just after the node is ready.</summary>
-    public Task HasQuotaAsync() => Eventually.HoldsAsync(
-        "the quota follows the memory",
-        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.EffectiveQuotaBytes},"));
+    /// <summary>
+    /// Waits until the leader has set the quota from its memory. That happens just after the node is ready.
+    /// </summary>
+    public Task HasQuotaAsync() =>
+        Eventually.HoldsAsync("the quota follows the memory", async () =>
+            !(await Client.GetStringAsync("/v1/cluster/settings")).Contains(
+                $":{Kv.KvLimits.Default.EffectiveQuotaBytes},"
+            )
+        );
 
     /// <summary>Changes one of the cluster's settings.</summary>
     public async Task SetAsync(string setting, long value)
@@ -88,19 +103,25 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     }
 
     /// <summary>Waits until the node serves linearizable reads.</summary>
-    public Task BecomesReadyAsync() => Eventually.HoldsAsync("the node is ready", async () => (await Client.GetAsync("/readyz")).IsSuccessStatusCode);
+    public Task BecomesReadyAsync() =>
+        Eventually.HoldsAsync("the node is ready", async () => (await Client.GetAsync("/readyz")).IsSuccessStatusCode);
 
     /// <summary>Whether the metrics contain that line.</summary>
-    public async Task<bool> HasMetricAsync(string line) => (await Client.GetStringAsync("/metrics")).Split('\n').Contains(line);
+    public async Task<bool> HasMetricAsync(string line) =>
+        (await Client.GetStringAsync("/metrics")).Split('\n').Contains(line);
 
     /// <summary>Changes the socket for clients after the server has set it up. Replaces any earlier change.</summary>
-    public static void ChangeListenSocket(IWebHostBuilder web, Action<Socket> change) => web.ConfigureServices(services =>
-        services.Configure<SocketTransportOptions>(sockets => sockets.CreateBoundListenSocket = endpoint =>
-        {
-            Socket socket = ClientSocketOptions.Listen(endpoint);
-            change(socket);
-            return socket;
-        }));
+    public static void ChangeListenSocket(IWebHostBuilder web, Action<Socket> change) =>
+        web.ConfigureServices(services =>
+            services.Configure<SocketTransportOptions>(sockets =>
+                sockets.CreateBoundListenSocket = endpoint =>
+                {
+                    Socket socket = ClientSocketOptions.Listen(endpoint);
+                    change(socket);
+                    return socket;
+                }
+            )
+        );
 
     public override async ValueTask DisposeAsync()
     {
@@ -113,25 +134,38 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
 
     protected override void ConfigureWebHost(IWebHostBuilder builder)
     {
-        builder.ConfigureServices(services => services
-            .Replace(ServiceDescriptor.Singleton(provider => new PasswordHashing(provider.GetRequiredService<ILogger<PasswordHashing>>(), TimeProvider.System,
-                new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = 1000 })))))
-            .Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromSeconds(5)));
+        builder.ConfigureServices(services =>
+            services
+                .Replace(
+                    ServiceDescriptor.Singleton(provider => new PasswordHashing(
+                        provider.GetRequiredService<ILogger<PasswordHashing>>(),
+                        TimeProvider.System,
+                        new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = 1000 }))
+                    ))
+                )
+                .Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromSeconds(5))
+        );
 
-        // Some tests stop reading until they have written much. On a busy machine, that takes longer than the server allows.
+        // Some tests stop reading until they have written much. On a busy machine, that takes longer than the server
+        // allows.
         ChangeListenSocket(builder, socket => ClientSocketOptions.SetStallTimeout(socket, Eventually.Deadline));
         _configure?.Invoke(builder);
     }
 
     protected override IHost CreateHost(IHostBuilder builder)
     {
-        _node = RaftStoreServer.StartAsync(new RaftStoreServerOptions
-        {
-            DataDirectory = _data.PathOf("node"),
-            Flags = _settings,
-            LoggerFactory = _log ?? _loggers,
-            ConfigureWebHost = ((WebHostRecorder)builder).Replay,
-        }).GetAwaiter().GetResult();
+        _node = RaftStoreServer
+            .StartAsync(
+                new RaftStoreServerOptions
+                {
+                    DataDirectory = _data.PathOf("node"),
+                    Flags = _settings,
+                    LoggerFactory = _log ?? _loggers,
+                    ConfigureWebHost = ((WebHostRecorder)builder).Replay,
+                }
+            )
+            .GetAwaiter()
+            .GetResult();
         return new StartedHost(_node);
     }
 
@@ -140,7 +174,10 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     {
         private Action<IWebHostBuilder>? _changes;
 
-        public IHostBuilder ConfigureWebHost(Action<IWebHostBuilder> configure, Action<WebHostBuilderOptions> configureOptions)
+        public IHostBuilder ConfigureWebHost(
+            Action<IWebHostBuilder> configure,
+            Action<WebHostBuilderOptions> configureOptions
+        )
         {
             _changes += configure;
             return this;
@@ -148,7 +185,9 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
 
         /// <summary>The content root is fixed by now, so the factory is told to keep it.</summary>
         public void Replay(IWebHostBuilder web) =>
-            _changes?.Invoke(web.UseSetting("TEST_CONTENTROOT_RAFTSTORE_SERVER_TESTS", Directory.GetCurrentDirectory()));
+            _changes?.Invoke(
+                web.UseSetting("TEST_CONTENTROOT_RAFTSTORE_SERVER_TESTS", Directory.GetCurrentDirectory())
+            );
     }
 
     private sealed class StartedHost(RaftStoreServer node) : IHost

@@ -5,10 +5,19 @@ namespace RaftStore.Server.Tests.Support;
 /// <summary>One server-sent event.</summary>
 internal sealed record ServerEvent(string Name, long Id, JsonObject Data)
 {
-    /// <summary>What a change did, a word for each: <c>put:key=value</c>, <c>delete:key</c> or <c>expire:key</c>.</summary>
-    public string[] Changes => [.. Data["events"]!.AsArray().Select(change => (string?)change!["type"] == "put"
-        ? $"put:{(string?)change["item"]!["key"]}={(string?)change["item"]!["value"]}"
-        : $"{(string?)change["type"]}:{(string?)change["item"]!["key"]}")];
+    /// <summary>
+    /// What a change did, a word for each: <c>put:key=value</c>, <c>delete:key</c> or <c>expire:key</c>.
+    /// </summary>
+    public string[] Changes =>
+        [
+            .. Data["events"]!
+                .AsArray()
+                .Select(change =>
+                    (string?)change!["type"] == "put"
+                        ? $"put:{(string?)change["item"]!["key"]}={(string?)change["item"]!["value"]}"
+                        : $"{(string?)change["type"]}:{(string?)change["item"]!["key"]}"
+                ),
+        ];
 }
 
 /// <summary>Reads a watch over HTTP.</summary>
@@ -24,7 +33,11 @@ internal sealed class WatchReader : IDisposable
     }
 
     /// <summary>Begins a watch with plain strings, and reads the first event.</summary>
-    public static async Task<(WatchReader Watch, long Revision)> StartAsync(HttpClient client, string query, long? lastEventId = null)
+    public static async Task<(WatchReader Watch, long Revision)> StartAsync(
+        HttpClient client,
+        string query,
+        long? lastEventId = null
+    )
     {
         using HttpRequestMessage request = new(HttpMethod.Get, $"/v1/watch?encoding=utf8&{query}");
         if (lastEventId is { } id)
@@ -56,7 +69,10 @@ internal sealed class WatchReader : IDisposable
             if (line.Length == 0)
             {
                 return new ServerEvent(
-                    fields["event"], long.Parse(fields.GetValueOrDefault("id", "0")), JsonNode.Parse(fields["data"])!.AsObject());
+                    fields["event"],
+                    long.Parse(fields.GetValueOrDefault("id", "0")),
+                    JsonNode.Parse(fields["data"])!.AsObject()
+                );
             }
 
             fields.Add(line[..line.IndexOf(": ")], line[(line.IndexOf(": ") + 2)..]);
@@ -70,9 +86,7 @@ internal sealed class WatchReader : IDisposable
     public async Task<ServerEvent> ReadChangeAsync()
     {
         ServerEvent next;
-        while ((next = (await ReadAsync())!).Name == "progress")
-        {
-        }
+        while ((next = (await ReadAsync())!).Name == "progress") { }
 
         Assert.Equal("change", next.Name);
         return next;

@@ -4,7 +4,10 @@ using RaftStore.Services.Health;
 
 namespace RaftStore.Server.Tests.Telemetry;
 
-/// <summary>The files in <c>deploy/monitoring</c> agree with the documents. The integration suite <c>Monitoring</c> runs them with Prometheus.</summary>
+/// <summary>
+/// The files in <c>deploy/monitoring</c> agree with the documents. The integration suite <c>Monitoring</c> runs them
+/// with Prometheus.
+/// </summary>
 public sealed class MonitoringFilesTests
 {
     [Fact]
@@ -13,9 +16,15 @@ public sealed class MonitoringFilesTests
         string[] alerts = Find("deploy/monitoring/alerts.yml", @"- alert: (\w+)");
 
         Assert.NotEmpty(alerts);
-        Assert.Equal(alerts, Find("deploy/monitoring/alerts.test.yml", @"alertname: (\w+)\s+eval_time: \w+\s+exp_alerts:\s+- exp_labels"));
+        Assert.Equal(
+            alerts,
+            Find("deploy/monitoring/alerts.test.yml", @"alertname: (\w+)\s+eval_time: \w+\s+exp_alerts:\s+- exp_labels")
+        );
         Assert.Equal(alerts, Find("docs/runbooks.md", @"\n## (\w+)"));
-        Assert.Equal(alerts.Select(alert => alert.ToLowerInvariant()), Find("deploy/monitoring/alerts.yml", @"runbook_url: docs/runbooks\.md#(\w+)"));
+        Assert.Equal(
+            alerts.Select(alert => alert.ToLowerInvariant()),
+            Find("deploy/monitoring/alerts.yml", @"runbook_url: docs/runbooks\.md#(\w+)")
+        );
     }
 
     [Theory]
@@ -35,9 +44,13 @@ public sealed class MonitoringFilesTests
         await using TestServer server = TestServer.Start();
 
         Assert.Equal(
-            server.Service<HealthService>().Checks.Select(check => $"`{check.Name}` | {check.Impact.Replace('-', ' ')}"),
-            Find("docs/health.md", @"\n\| (`\w+` \| [\w ]+) \|"));
+            server
+                .Service<HealthService>()
+                .Checks.Select(check => $"`{check.Name}` | {check.Impact.Replace('-', ' ')}"),
+            Find("docs/health.md", @"\n\| (`\w+` \| [\w ]+) \|")
+        );
     }
 
-    private static string[] Find(string path, string pattern) => [.. Regex.Matches(Repository.Read(path), pattern).Select(match => match.Groups[1].Value)];
+    private static string[] Find(string path, string pattern) =>
+        [.. Regex.Matches(Repository.Read(path), pattern).Select(match => match.Groups[1].Value)];
 }

@@ -33,7 +33,12 @@ public sealed class PrometheusExporterTests : IDisposable
             using Meter meter = new("race");
             using PrometheusExporter exporter = new(meter);
             Counter<long> counter = meter.CreateCounter<long>("a_total");
-            Task adding = Task.Run(() => Enumerable.Range(0, 1000).ToList().ForEach(i => counter.Add(1, new KeyValuePair<string, object?>("i", i))));
+            Task adding = Task.Run(() =>
+                Enumerable
+                    .Range(0, 1000)
+                    .ToList()
+                    .ForEach(i => counter.Add(1, new KeyValuePair<string, object?>("i", i)))
+            );
             while (!adding.IsCompleted)
             {
                 exporter.Scrape();
@@ -59,16 +64,32 @@ public sealed class PrometheusExporterTests : IDisposable
     [Fact]
     public void Histogram_Values_AreCumulativeWithInclusiveBounds()
     {
-        Histogram<double> histogram = _meter.CreateHistogram("h", advice: new InstrumentAdvice<double> { HistogramBucketBoundaries = [0.5, 2] });
+        Histogram<double> histogram = _meter.CreateHistogram(
+            "h",
+            advice: new InstrumentAdvice<double> { HistogramBucketBoundaries = [0.5, 2] }
+        );
         Array.ForEach([0.25, 0.5, 1, 3], histogram.Record);
 
-        Assert.Equal(["""h_bucket{le="0.5"} 2""", """h_bucket{le="2"} 3""", """h_bucket{le="+Inf"} 4""", "h_sum 4.75", "h_count 4"], Samples());
+        Assert.Equal(
+            [
+                """h_bucket{le="0.5"} 2""",
+                """h_bucket{le="2"} 3""",
+                """h_bucket{le="+Inf"} 4""",
+                "h_sum 4.75",
+                "h_count 4",
+            ],
+            Samples()
+        );
     }
 
     [Fact]
     public void Gauge_EachScrape_ShowsOnlyWhatIsObservedNow()
     {
-        Queue<Measurement<double>[]> observations = new([[new(3)], [new(1)], []]);
+        Queue<Measurement<double>[]> observations = new([
+            [new(3)],
+            [new(1)],
+            [],
+        ]);
         _meter.CreateObservableGauge<double>("g", () => observations.Dequeue());
 
         Assert.Equal(["g 3"], Samples());

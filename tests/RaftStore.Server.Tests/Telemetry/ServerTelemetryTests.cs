@@ -38,37 +38,57 @@ public sealed class ServerTelemetryTests(OneNode node) : IClassFixture<OneNode>
 
         string text = await node.Client.GetStringAsync("/metrics");
 
-        Assert.All(["log_sync", "raft_commit", "raft_apply"], stage => Assert.Matches($"\nraftstore_{stage}_duration_seconds_count [1-9]", text));
+        Assert.All(["log_sync", "raft_commit", "raft_apply"], stage =>
+            Assert.Matches($"\nraftstore_{stage}_duration_seconds_count [1-9]", text)
+        );
     }
 
     [Fact]
     public async Task Request_WithAListener_HasASpanUnderItsTraceParentThatNamesNoKey()
     {
-        (ActivityTraceId trace, ActivitySpanId parent) = (ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom());
+        (ActivityTraceId trace, ActivitySpanId parent) = (
+            ActivityTraceId.CreateRandom(),
+            ActivitySpanId.CreateRandom()
+        );
         TaskCompletionSource<Activity> stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using ActivityListener listener = new()
         {
             ShouldListenTo = source => source.Name == RequestTelemetry.SourceName,
-            Sample = (ref ActivityCreationOptions<ActivityContext> span) => span.Parent.TraceId == trace ? ActivitySamplingResult.AllData : default,
+            Sample = (ref ActivityCreationOptions<ActivityContext> span) =>
+                span.Parent.TraceId == trace ? ActivitySamplingResult.AllData : default,
             ActivityStopped = span => _ = span.Kind == ActivityKind.Server && stopped.TrySetResult(span),
         };
         ActivitySource.AddActivityListener(listener);
 
-        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/traced", ("traceparent", $"00-{trace}-{parent}-01"));
+        using HttpResponseMessage response = await node.SendAsync(
+            HttpMethod.Get,
+            "/v1/kv/traced",
+            ("traceparent", $"00-{trace}-{parent}-01")
+        );
         Activity activity = await stopped.Task.WaitAsync(TimeSpan.FromMinutes(1));
 
         Assert.Equal(("GET /v1/kv/{**key}", parent), (activity.DisplayName, activity.ParentSpanId));
         Assert.Equal(
-            ["raftstore.node=solo", "http.request.method=GET", "http.route=/v1/kv/{**key}", "http.response.status_code=404"],
-            activity.TagObjects.Select(tag => $"{tag.Key}={tag.Value}"));
+            [
+                "raftstore.node=solo",
+                "http.request.method=GET",
+                "http.route=/v1/kv/{**key}",
+                "http.response.status_code=404",
+            ],
+            activity.TagObjects.Select(tag => $"{tag.Key}={tag.Value}")
+        );
     }
 
     [Fact]
     public async Task Reference_OfMetrics_IsCurrent()
     {
         string[] lines = (await node.Client.GetStringAsync("/metrics")).Split('\n');
-        IEnumerable<string> routes = MappedRoute.Of(node.Server).Where(route => !route.Policy.IsGrpc).Select(route => $"`{route.Policy.MetricName}`");
-        StringBuilder page = new($"""
+        IEnumerable<string> routes = MappedRoute
+            .Of(node.Server)
+            .Where(route => !route.Policy.IsGrpc)
+            .Select(route => $"`{route.Policy.MetricName}`");
+        StringBuilder page = new(
+            $"""
             # Metrics
 
             <!-- Generated from the server's instruments. To rewrite it, run the tests of RaftStore.Server with RAFTSTORE_UPDATE_REFERENCE=1. -->
@@ -81,7 +101,8 @@ public sealed class ServerTelemetryTests(OneNode node) : IClassFixture<OneNode>
             | name | type | meaning |
             | --- | --- | --- |
 
-            """);
+            """
+        );
         foreach ((int i, string line) in lines.Index().Where(entry => entry.Item.StartsWith("# HELP ")))
         {
             string[] help = line.Split(' ', 4);
@@ -89,7 +110,10 @@ public sealed class ServerTelemetryTests(OneNode node) : IClassFixture<OneNode>
         }
 
         page.Append("\nThe values of `route` are:\n");
-        page.AppendJoin(",\n", routes.Distinct().Order(StringComparer.Ordinal).Chunk(12).Select(chunk => string.Join(", ", chunk)));
+        page.AppendJoin(
+            ",\n",
+            routes.Distinct().Order(StringComparer.Ordinal).Chunk(12).Select(chunk => string.Join(", ", chunk))
+        );
         page.Append(",\nand `other` for an unknown path.\n");
         if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
         {

@@ -67,17 +67,35 @@ public sealed class DeadPeerTests : IDisposable
         two.Dial();
         foreach (PeerChannel channel in Enum.GetValues<PeerChannel>())
         {
-            Eventually.True(() => two.Transport.Send(one.Transport.Self.Id, channel, TestFrames.Whole(100, 2)), "the channel is connected");
+            Eventually.True(
+                () => two.Transport.Send(one.Transport.Self.Id, channel, TestFrames.Whole(100, 2)),
+                "the channel is connected"
+            );
         }
 
-        Eventually.True(() => one.Received.Count == 3 && one.CountEvents("connected") >= 3, "both directions are connected");
+        Eventually.True(
+            () => one.Received.Count == 3 && one.CountEvents("connected") >= 3,
+            "both directions are connected"
+        );
         return (one, two);
     }
 
     private PeerNodeHarness Start(uint id, bool hasTls)
     {
-        PeerNodeHarness node = PeerNodeHarness.Listen(_members, id, addressOf: member => $"127.0.0.1:{PortOf(member)}",
-            certificates: hasTls ? new TlsFiles(_ca.IssueFiles($"n{id}", $"n{id}"), "nodes", (_, _) => [], Supervisors.Strict(), NullLogger.Instance) : null);
+        PeerNodeHarness node = PeerNodeHarness.Listen(
+            _members,
+            id,
+            addressOf: member => $"127.0.0.1:{PortOf(member)}",
+            certificates: hasTls
+                ? new TlsFiles(
+                    _ca.IssueFiles($"n{id}", $"n{id}"),
+                    "nodes",
+                    (_, _) => [],
+                    Supervisors.Strict(),
+                    NullLogger.Instance
+                )
+                : null
+        );
         lock (_nodes)
         {
             _nodes.Add(node);

@@ -146,6 +146,10 @@ public sealed class DuplicateGuardTests : IDisposable
     }
 
     private HandshakeRefusal Admit(PeerProcess process, PeerContact contact = PeerContact.None) =>
-        (Record.Exception(() => _guard.Admit(Listed, process, "remote:9", contact)) is { } thrown ? Assert.IsType<HandshakeException>(thrown) : null)?.Refusal
+        (
+            Record.Exception(() => _guard.Admit(Listed, process, "remote:9", contact)) is { } thrown
+                ? Assert.IsType<HandshakeException>(thrown)
+                : null
+        )?.Refusal
         ?? HandshakeRefusal.None;
 }

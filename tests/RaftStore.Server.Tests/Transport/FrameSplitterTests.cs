@@ -7,8 +7,17 @@ public sealed class FrameSplitterTests
 {
     private static readonly int[] Lengths =
     [
-        PeerFrames.HeaderBytes, 60, 4096, FrameSplitter.MaxSharedFrameBytes, FrameSplitter.MaxSharedFrameBytes + 1, FrameSplitter.ChunkBytes,
-            FrameSplitter.MaxFirstBytes, 300_000, 61, 1_500_000, 17,
+        PeerFrames.HeaderBytes,
+        60,
+        4096,
+        FrameSplitter.MaxSharedFrameBytes,
+        FrameSplitter.MaxSharedFrameBytes + 1,
+        FrameSplitter.ChunkBytes,
+        FrameSplitter.MaxFirstBytes,
+        300_000,
+        61,
+        1_500_000,
+        17,
     ];
 
     [Theory]
@@ -25,7 +34,9 @@ public sealed class FrameSplitterTests
         Assert.Null(Feed(cutter, Stream(Lengths), pieceBytes));
 
         Assert.Equal(Lengths, frames.Select(frame => frame.Length));
-        Assert.All(frames, frame => Assert.True(TestFrames.IsIntact(frame), "a frame that was delivered was changed afterwards"));
+        Assert.All(frames, frame =>
+            Assert.True(TestFrames.IsIntact(frame), "a frame that was delivered was changed afterwards")
+        );
     }
 
     [Fact]
@@ -47,8 +58,16 @@ public sealed class FrameSplitterTests
     public void Cutter_KeepAlivesBetweenFrames_AreSkipped()
     {
         byte[] keepAlive = FrameSplitter.KeepAlive.ToArray();
-        byte[] stream = [.. keepAlive, .. TestFrames.Make(50, 1), .. keepAlive, .. keepAlive, .. TestFrames.Make(20_000, 2), .. keepAlive,
-            .. TestFrames.Make(16, 3)];
+        byte[] stream =
+        [
+            .. keepAlive,
+            .. TestFrames.Make(50, 1),
+            .. keepAlive,
+            .. keepAlive,
+            .. TestFrames.Make(20_000, 2),
+            .. keepAlive,
+            .. TestFrames.Make(16, 3),
+        ];
         for (int pieceBytes = 1; pieceBytes < 20; pieceBytes++)
         {
             List<ReadOnlyMemory<byte>> frames = [];
@@ -135,11 +154,12 @@ public sealed class FrameSplitterTests
         Assert.True(TestFrames.IsIntact(Assert.Single(frames)));
     }
 
-    private static FrameSplitter Collect(List<ReadOnlyMemory<byte>> frames) => new(frame =>
-    {
-        frames.Add(frame);
-        return null;
-    });
+    private static FrameSplitter Collect(List<ReadOnlyMemory<byte>> frames) =>
+        new(frame =>
+        {
+            frames.Add(frame);
+            return null;
+        });
 
     private static byte[] Stream(int[] lengths) => [.. lengths.SelectMany((length, i) => TestFrames.Make(length, i))];
 

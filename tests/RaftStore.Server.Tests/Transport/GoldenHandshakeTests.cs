@@ -4,17 +4,17 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Server.Tests.Transport;
 
-/// <summary>The bytes of the messages before the first frame. Every version must be able to read those of every other, to find out which version both
-/// support.</summary>
+/// <summary>
+/// The bytes of the messages before the first frame. Every version must be able to read those of every other, to find
+/// out which version both support.
+/// </summary>
 public sealed class GoldenHandshakeTests
 {
     private const string Hello =
         "525350312D00000011CA2986"
         + "0801100219887766554433221120012A026E3130AC023A026E3240034A0A687474703A2F2F613A315203613A32";
 
-    private const string Refusal =
-        "525350310C0000001E668F2D"
-        + "08081204676F6E6532026E32";
+    private const string Refusal = "525350310C0000001E668F2D" + "08081204676F6E6532026E32";
 
     private const string ResponseHex =
         "52535031510000004AE8DBDA"
@@ -35,7 +35,12 @@ public sealed class GoldenHandshakeTests
         PeerAddress = "a:2",
     };
 
-    private static readonly HandshakeResponse RefusalSent = new() { Refusal = HandshakeRefusal.Removed, Reason = "gone", Name = "n2" };
+    private static readonly HandshakeResponse RefusalSent = new()
+    {
+        Refusal = HandshakeRefusal.Removed,
+        Reason = "gone",
+        Name = "n2",
+    };
 
     private static readonly HandshakeResponse ResponseSent = new()
     {
@@ -49,7 +54,11 @@ public sealed class GoldenHandshakeTests
         Instance = 6,
         PeerAddress = "b:2",
         Expect = 3,
-        InitialMembers = [new InitialClusterMember { Name = "n1", PeerAddress = "a:2" }, new InitialClusterMember { Name = "n2", PeerAddress = "b:2" }],
+        InitialMembers =
+        [
+            new InitialClusterMember { Name = "n1", PeerAddress = "a:2" },
+            new InitialClusterMember { Name = "n2", PeerAddress = "b:2" },
+        ],
         Firm = true,
     };
 

@@ -101,7 +101,10 @@ public sealed class PeerAcceptorTests
             Assert.True(PeerNodeHarness.IsClosedByOtherSide(socket));
         }
 
-        Eventually.True(() => node.Meter.Snapshot.HandshakesRefused == nonMembers.Length, "every non-member is counted");
+        Eventually.True(
+            () => node.Meter.Snapshot.HandshakesRefused == nonMembers.Length,
+            "every non-member is counted"
+        );
         AssertUnchanged(node);
     }
 
@@ -149,7 +152,8 @@ public sealed class PeerAcceptorTests
 
                 return node.Meter.Snapshot.HandshakesRefused == 1;
             },
-            "the trickle is cut off");
+            "the trickle is cut off"
+        );
         Assert.True(PeerNodeHarness.IsClosedByOtherSide(socket));
         AssertUnchanged(node);
     }
@@ -166,7 +170,10 @@ public sealed class PeerAcceptorTests
                 silent.Add(node.Connect());
             }
 
-            Eventually.True(() => node.Meter.Snapshot.ConnectionsOpen == PeerLimits.MaxHandshakes, "all allowed handshakes are open");
+            Eventually.True(
+                () => node.Meter.Snapshot.ConnectionsOpen == PeerLimits.MaxHandshakes,
+                "all allowed handshakes are open"
+            );
             using Socket member = Welcomed(node, PeerChannel.Control);
 
             Assert.True(PeerNodeHarness.IsClosedByOtherSide(silent[0]));
@@ -202,7 +209,12 @@ public sealed class PeerAcceptorTests
         const int frames = 5 * NonMemberThrottle.MaxFrames;
         using PeerNodeHarness node = Start();
         using Socket socket = node.Connect();
-        HandshakeRequest hello = node.HelloFrom(2, PeerChannel.Control) with { SenderId = 77, SenderName = "nobody", PeerAddress = "127.0.0.1:1" };
+        HandshakeRequest hello = node.HelloFrom(2, PeerChannel.Control) with
+        {
+            SenderId = 77,
+            SenderName = "nobody",
+            PeerAddress = "127.0.0.1:1",
+        };
         socket.Send(HandshakeFrames.Encode(hello));
         Assert.Equal(HandshakeRefusal.None, PeerNodeHarness.ReadResponse(socket).Refusal);
         long beganMs = Environment.TickCount64;
@@ -220,10 +232,18 @@ public sealed class PeerAcceptorTests
         using PeerNodeHarness node = Start();
         using Socket member = Welcomed(node, PeerChannel.Control);
         using Socket socket = node.Connect();
-        HandshakeRequest hello = node.HelloFrom(2, PeerChannel.Control) with { SenderId = 77, SenderName = "nobody", PeerAddress = "127.0.0.1:1" };
+        HandshakeRequest hello = node.HelloFrom(2, PeerChannel.Control) with
+        {
+            SenderId = 77,
+            SenderName = "nobody",
+            PeerAddress = "127.0.0.1:1",
+        };
         socket.Send(HandshakeFrames.Encode(hello));
 
-        Eventually.True(() => Has("nobody (id 77, not a known member) connected for Control"), "the connection is logged");
+        Eventually.True(
+            () => Has("nobody (id 77, not a known member) connected for Control"),
+            "the connection is logged"
+        );
         Eventually.True(() => Has("Cannot reach nobody (id 77, not a known member)"), "so is the failed way back");
         Eventually.True(() => Has("n2 (id 2) connected for Control"), "a member stays a member");
 
@@ -256,7 +276,9 @@ public sealed class PeerAcceptorTests
 
     private static PeerNodeHarness Start(PeerLimits? limits = null)
     {
-        PeerNodeHarness node = PeerNodeHarness.Listen(PeerNodeHarness.Members(3), id: 1, limits, addressOf: _ => "127.0.0.1:1");
+        PeerNodeHarness node = PeerNodeHarness.Listen(PeerNodeHarness.Members(3), id: 1, limits, addressOf: _ =>
+            "127.0.0.1:1"
+        );
         node.Dial();
         return node;
     }

@@ -15,7 +15,10 @@ using RaftStore.Storage;
 
 namespace RaftStore.Server.Tests.Transport;
 
-/// <summary>The peer connections of one formed node, on a loopback port. There is no node behind them; frames and events are put into lists.</summary>
+/// <summary>
+/// The peer connections of one formed node, on a loopback port. There is no node behind them; frames and events are put
+/// into lists.
+/// </summary>
 internal sealed class PeerNodeHarness : IDisposable
 {
     public static readonly ClusterId Cluster = new(0xC0FFEE);
@@ -24,23 +27,64 @@ internal sealed class PeerNodeHarness : IDisposable
     private readonly PeerListener _listener;
     private bool _isDisposed;
 
-    private PeerNodeHarness(Configuration members, NodeId id, PeerLimits limits, Func<Member, string> addressOf, Func<PeerAcceptor, PeerSockets,
-        PeerListener> listen, TlsFiles? certificates, string[] trusted)
+    private PeerNodeHarness(
+        Configuration members,
+        NodeId id,
+        PeerLimits limits,
+        Func<Member, string> addressOf,
+        Func<PeerAcceptor, PeerSockets, PeerListener> listen,
+        TlsFiles? certificates,
+        string[] trusted
+    )
     {
         PeerSockets sockets = new(Meter, certificates) { TrustedNames = trusted };
         Applied = members;
         Member me = members.Find(id)!;
-        PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress) { Incarnation = Incarnation };
+        PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress)
+        {
+            Incarnation = Incarnation,
+        };
         NodeIdentity identity = new(Cluster, id, me.Name, BootstrapPhase.Formed, members);
-        BootstrapClient formation = new(self, members, identity, _ => Assert.Fail("a formed node wrote its identity"), member => [member.PeerAddress],
-            BootstrapEnvironment.OfSystem(new PeerNetwork(limits, sockets, NullLogger.Instance), Supervisors.Strict(), joinTokenFile: null));
-        _reception = new PeerAcceptor(self,
-            (_, _) => new() { Name = me.Name, Stage = NodeStage.Formed, Incarnation = Incarnation, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
-            limits, sockets, NullLogger.Instance);
+        BootstrapClient formation = new(
+            self,
+            members,
+            identity,
+            _ => Assert.Fail("a formed node wrote its identity"),
+            member => [member.PeerAddress],
+            BootstrapEnvironment.OfSystem(
+                new PeerNetwork(limits, sockets, NullLogger.Instance),
+                Supervisors.Strict(),
+                joinTokenFile: null
+            )
+        );
+        _reception = new PeerAcceptor(
+            self,
+            (_, _) =>
+                new()
+                {
+                    Name = me.Name,
+                    Stage = NodeStage.Formed,
+                    Incarnation = Incarnation,
+                    Cluster = Cluster,
+                    Id = id,
+                    PeerAddress = me.PeerAddress,
+                },
+            limits,
+            sockets,
+            NullLogger.Instance
+        );
         _reception.Open(formation);
         _listener = listen(_reception, sockets);
         Port = _listener.Port;
-        Transport = new PeerTransport(self, () => Applied, member => [addressOf(member)], limits, sockets, Supervisors.Strict(), Log);
+        Transport = new PeerTransport(
+            self,
+            () => Applied,
+            member => [addressOf(member)],
+            limits,
+            sockets,
+            Supervisors.Strict(),
+            Log
+        );
         _listener.Start();
     }
 
@@ -53,7 +97,13 @@ internal sealed class PeerNodeHarness : IDisposable
     /// <summary>Who reported that this node was removed.</summary>
     public ConcurrentQueue<string> Removals { get; } = new();
 
-    public static PeerLimits Limits { get; } = new() { SilenceTimeoutMs = 20_000, RedialMinMs = 5, RedialMaxMs = 50 };
+    public static PeerLimits Limits { get; } =
+        new()
+        {
+            SilenceTimeoutMs = 20_000,
+            RedialMinMs = 5,
+            RedialMaxMs = 50,
+        };
 
     public PeerCounterCollector Meter { get; } = new();
 
@@ -62,7 +112,9 @@ internal sealed class PeerNodeHarness : IDisposable
 
     public PeerTransport Transport { get; }
 
-    /// <summary>The port that it listens on. This value stays after disposal, because others may still try to connect.</summary>
+    /// <summary>
+    /// The port that it listens on. This value stays after disposal, because others may still try to connect.
+    /// </summary>
     public int Port { get; }
 
     public ConcurrentQueue<(NodeId From, PeerChannel Channel, ReadOnlyMemory<byte> Frame)> Received { get; } = [];
@@ -73,12 +125,33 @@ internal sealed class PeerNodeHarness : IDisposable
     public Func<ReadOnlyMemory<byte>, string?> Judge { get; set; } = _ => null;
 
     /// <summary>Makes a node that listens; see <see cref="Dial"/>.</summary>
-    public static PeerNodeHarness Listen(Configuration members, uint id, PeerLimits? limits = null, int port = 0, Func<Member, string>? addressOf = null,
-        TlsFiles? certificates = null, string[]? trusted = null, PeerLimits? listenerLimits = null) =>
-        new(members, new NodeId(id), limits ?? Limits, addressOf ?? (member => member.PeerAddress),
+    public static PeerNodeHarness Listen(
+        Configuration members,
+        uint id,
+        PeerLimits? limits = null,
+        int port = 0,
+        Func<Member, string>? addressOf = null,
+        TlsFiles? certificates = null,
+        string[]? trusted = null,
+        PeerLimits? listenerLimits = null
+    ) =>
+        new(
+            members,
+            new NodeId(id),
+            limits ?? Limits,
+            addressOf ?? (member => member.PeerAddress),
             (reception, sockets) =>
-                new PeerListener($"127.0.0.1:{port}", reception, listenerLimits ?? Limits, sockets, Supervisors.Strict(), NullLogger.Instance),
-            certificates, trusted ?? []);
+                new PeerListener(
+                    $"127.0.0.1:{port}",
+                    reception,
+                    listenerLimits ?? Limits,
+                    sockets,
+                    Supervisors.Strict(),
+                    NullLogger.Instance
+                ),
+            certificates,
+            trusted ?? []
+        );
 
     /// <summary>Members whose addresses are known only once they listen.</summary>
     public static Configuration Members(int count) =>
@@ -91,7 +164,9 @@ internal sealed class PeerNodeHarness : IDisposable
         PeerNodeHarness[] nodes = new PeerNodeHarness[count];
         for (int i = 0; i < count; i++)
         {
-            nodes[i] = Listen(members, (uint)(i + 1), limits, addressOf: member => $"127.0.0.1:{nodes[member.Id.Value - 1].Port}");
+            nodes[i] = Listen(members, (uint)(i + 1), limits, addressOf: member =>
+                $"127.0.0.1:{nodes[member.Id.Value - 1].Port}"
+            );
         }
 
         foreach (PeerNodeHarness node in nodes)
@@ -107,34 +182,40 @@ internal sealed class PeerNodeHarness : IDisposable
         return nodes;
     }
 
-    /// <summary>Connects to the other members and accepts their connections. Before this call they are told to try again.</summary>
+    /// <summary>
+    /// Connects to the other members and accepts their connections. Before this call they are told to try again.
+    /// </summary>
     public void Dial()
     {
-        Transport.Start(new PeerCallbacks(
-            (from, channel, frame) =>
-            {
-                if (Judge(frame) is { } error)
+        Transport.Start(
+            new PeerCallbacks(
+                (from, channel, frame) =>
                 {
-                    return error;
-                }
+                    if (Judge(frame) is { } error)
+                    {
+                        return error;
+                    }
 
-                Received.Enqueue((from, channel, frame));
-                return null;
+                    Received.Enqueue((from, channel, frame));
+                    return null;
+                },
+                (peer, channel) => Events.Enqueue(("connected", peer, channel)),
+                (peer, channel) => Events.Enqueue(("lost", peer, channel)),
+                Removals.Enqueue
+            )
+            {
+                Disconnected = peer => Events.Enqueue(("disconnected", peer, default)),
+                Down = peer => Events.Enqueue(("down", peer, default)),
             },
-            (peer, channel) => Events.Enqueue(("connected", peer, channel)),
-            (peer, channel) => Events.Enqueue(("lost", peer, channel)),
-            Removals.Enqueue)
-        {
-            Disconnected = peer => Events.Enqueue(("disconnected", peer, default)),
-            Down = peer => Events.Enqueue(("down", peer, default)),
-        },
-            Applied);
+            Applied
+        );
         _reception.Open(Transport);
     }
 
     public int CountEvents(string what) => Events.Count(happened => happened.What == what);
 
-    public int CountEvents(string what, PeerChannel channel) => Events.Count(happened => happened.What == what && happened.Channel == channel);
+    public int CountEvents(string what, PeerChannel channel) =>
+        Events.Count(happened => happened.What == what && happened.Channel == channel);
 
     /// <summary>Closes the connections, but keeps the port open.</summary>
     public void Disconnect() => Transport.Close();
@@ -152,7 +233,11 @@ internal sealed class PeerNodeHarness : IDisposable
     /// <summary>Opens a connection to this node's peer port, and sends nothing yet.</summary>
     public Socket Connect()
     {
-        Socket socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = 30_000, NoDelay = true };
+        Socket socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)
+        {
+            ReceiveTimeout = 30_000,
+            NoDelay = true,
+        };
         socket.Connect(new IPEndPoint(IPAddress.Loopback, Port));
         return socket;
     }
@@ -180,9 +265,7 @@ internal sealed class PeerNodeHarness : IDisposable
         byte[] buffer = new byte[4096];
         try
         {
-            while (socket.Receive(buffer) > 0)
-            {
-            }
+            while (socket.Receive(buffer) > 0) { }
 
             return true;
         }

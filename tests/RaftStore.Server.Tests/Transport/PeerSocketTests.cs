@@ -36,14 +36,22 @@ public sealed class PeerSocketTests
                 {
                     int half = (data.Length - sent) / 2;
                     sent += sender.TrySend(
-                        [new ArraySegment<byte>(data, sent, half), new ArraySegment<byte>(data, sent + half, data.Length - sent - half)], out broke);
+                        [
+                            new ArraySegment<byte>(data, sent, half),
+                            new ArraySegment<byte>(data, sent + half, data.Length - sent - half),
+                        ],
+                        out broke
+                    );
                     Assert.False(broke);
                     rounds++;
                 }
             }
 
             Assert.Equal(data, received);
-            Assert.True(rounds > 3, $"{rounds} rounds: the kernel took too much at a time for this test to mean anything");
+            Assert.True(
+                rounds > 3,
+                $"{rounds} rounds: the kernel took too much at a time for this test to mean anything"
+            );
         }
     }
 
@@ -62,7 +70,8 @@ public sealed class PeerSocketTests
                     sender.TrySend([new byte[100]], out bool broke);
                     return broke;
                 },
-                "the connection is seen to be broken");
+                "the connection is seen to be broken"
+            );
             Assert.True(sender.IsOverForSender());
         }
     }
@@ -84,7 +93,13 @@ public sealed class PeerSocketTests
     public async Task TrySend_TlsStreamIsClosed_ReportsABrokenConnection()
     {
         using RaftStoreTestCertificates ca = new("ca");
-        using TlsFiles files = new(ca.IssueFiles("node", "n1"), "peers", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
+        using TlsFiles files = new(
+            ca.IssueFiles("node", "n1"),
+            "peers",
+            (_, _) => [],
+            Supervisors.Strict(),
+            NullLogger.Instance
+        );
         (PeerSocket sender, Socket receiver) = Pair();
         using PeerSocket accepted = new(receiver, new PeerCounterCollector());
         Task accepting = Task.Run(() => accepted.Encrypt(files, isServer: true, timeoutMs: 120_000));
@@ -131,7 +146,11 @@ public sealed class PeerSocketTests
                 }
             });
             reader.Start();
-            Eventually.True(() => reader.ThreadState.HasFlag(ThreadState.WaitSleepJoin) || reader.ThreadState == ThreadState.Running, "the reader runs");
+            Eventually.True(
+                () =>
+                    reader.ThreadState.HasFlag(ThreadState.WaitSleepJoin) || reader.ThreadState == ThreadState.Running,
+                "the reader runs"
+            );
 
             accepted.Dispose();
 
@@ -147,7 +166,9 @@ public sealed class PeerSocketTests
         taken.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         PeerCounterCollector meter = new();
 
-        SocketException e = Assert.Throws<SocketException>(() => PeerSocket.Connect((IPEndPoint)taken.LocalEndPoint!, 30_000, meter));
+        SocketException e = Assert.Throws<SocketException>(() =>
+            PeerSocket.Connect((IPEndPoint)taken.LocalEndPoint!, 30_000, meter)
+        );
 
         Assert.Equal(SocketError.ConnectionRefused, e.SocketErrorCode);
         Assert.Equal(0, meter.Snapshot.ConnectionsOpen);

@@ -27,7 +27,13 @@ public sealed class PeerTransportTests
                 {
                     foreach (PeerChannel channel in Enum.GetValues<PeerChannel>())
                     {
-                        Assert.True(from.Transport.Send(to.Transport.Self.Id, channel, TestFrames.Whole(100, (int)from.Transport.Self.Id.Value)));
+                        Assert.True(
+                            from.Transport.Send(
+                                to.Transport.Self.Id,
+                                channel,
+                                TestFrames.Whole(100, (int)from.Transport.Self.Id.Value)
+                            )
+                        );
                     }
                 }
             }
@@ -35,7 +41,9 @@ public sealed class PeerTransportTests
             foreach (PeerNodeHarness node in nodes)
             {
                 Eventually.True(() => node.Received.Count == 6, "two peers sent on three channels each");
-                Assert.All(node.Received, received => Assert.Equal((int)received.From.Value, TestFrames.MarkOf(received.Frame)));
+                Assert.All(node.Received, received =>
+                    Assert.Equal((int)received.From.Value, TestFrames.MarkOf(received.Frame))
+                );
                 Assert.Equal(6, node.Received.Select(received => (received.From, received.Channel)).Distinct().Count());
                 Assert.Equal(["http://n1", "http://n2", "http://n3"], node.Transport.Peers.ClientAddresses.Values);
             }
@@ -51,7 +59,14 @@ public sealed class PeerTransportTests
     public void Member_WhoseRemovalIsOverwritten_StaysConnected()
     {
         using PeerNodeHarness node = PeerNodeHarness.Listen(
-            PeerNodeHarness.Members(3), 1, PeerNodeHarness.Limits with { LingerMs = 200, LingerCheckMs = 20 });
+            PeerNodeHarness.Members(3),
+            1,
+            PeerNodeHarness.Limits with
+            {
+                LingerMs = 200,
+                LingerCheckMs = 20,
+            }
+        );
         node.Dial();
 
         node.Transport.Follow(PeerNodeHarness.Members(1));
@@ -68,12 +83,21 @@ public sealed class PeerTransportTests
         try
         {
             Random random = new(2);
-            int[] lengths = [.. Enumerable.Range(0, 400)
-                .Select(i => i % 50 == 7 ? random.Next(100_000, 1_500_000) : random.Next(PeerFrames.HeaderBytes, 3000))];
+            int[] lengths =
+            [
+                .. Enumerable
+                    .Range(0, 400)
+                    .Select(i =>
+                        i % 50 == 7 ? random.Next(100_000, 1_500_000) : random.Next(PeerFrames.HeaderBytes, 3000)
+                    ),
+            ];
             for (int i = 0; i < lengths.Length; i++)
             {
                 PeerFrame frame = TestFrames.Whole(lengths[i], i);
-                Eventually.True(() => nodes[0].Transport.Send(Two, PeerChannel.Bulk, frame), "the queue takes the frame");
+                Eventually.True(
+                    () => nodes[0].Transport.Send(Two, PeerChannel.Bulk, frame),
+                    "the queue takes the frame"
+                );
             }
 
             Eventually.True(() => nodes[1].Received.Count == lengths.Length, "everything arrives");
@@ -113,7 +137,9 @@ public sealed class PeerTransportTests
         try
         {
             // This many keep-alives take longer than the allowed silence.
-            long enough = nodes[1].Meter.Snapshot.BytesReceived + (3 * sizeof(int) * (limits.SilenceTimeoutMs / limits.KeepAliveMs));
+            long enough =
+                nodes[1].Meter.Snapshot.BytesReceived
+                + (3 * sizeof(int) * (limits.SilenceTimeoutMs / limits.KeepAliveMs));
             Eventually.True(() => nodes[1].Meter.Snapshot.BytesReceived > enough, "keep-alives flow");
 
             Assert.Equal(0, nodes[0].CountEvents("lost"));
@@ -135,7 +161,9 @@ public sealed class PeerTransportTests
         Assert.False(nodes[0].Transport.Send(Two, PeerChannel.Control, TestFrames.Whole(20, 1)));
         Assert.Equal(1, nodes[0].Meter.Snapshot.FramesDropped);
 
-        nodes[1] = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 2, port: port, addressOf: _ => $"127.0.0.1:{nodes[0].Port}");
+        nodes[1] = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 2, port: port, addressOf: _ =>
+            $"127.0.0.1:{nodes[0].Port}"
+        );
         nodes[1].Dial();
         try
         {
@@ -177,19 +205,30 @@ public sealed class PeerTransportTests
         deaf.Start();
         string address = deaf.LocalEndpoint.ToString()!;
         PeerLimits limits = PeerNodeHarness.Limits with { StallTimeoutMs = 300 };
-        using PeerNodeHarness node = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 1, limits, addressOf: _ => address);
+        using PeerNodeHarness node = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 1, limits, addressOf: _ =>
+            address
+        );
         node.Dial();
         List<Socket> deafEnds = [.. Enumerable.Range(0, 3).Select(_ => WelcomeAndStopReading(deaf))];
         try
         {
             Eventually.True(() => node.CountEvents("connected") == 3, "connected");
             int mark = 0;
-            Eventually.True(() => !node.Transport.Send(Two, PeerChannel.Bulk, TestFrames.Whole(200_000, mark++)), "the queue reaches its bound");
+            Eventually.True(
+                () => !node.Transport.Send(Two, PeerChannel.Bulk, TestFrames.Whole(200_000, mark++)),
+                "the queue reaches its bound"
+            );
             Assert.True(mark * 200_000L < 64 << 20, $"{mark} frames were taken");
-            Assert.True(node.Transport.Send(Two, PeerChannel.Control, TestFrames.Whole(20, 1)), "the other channels are not in its way");
+            Assert.True(
+                node.Transport.Send(Two, PeerChannel.Control, TestFrames.Whole(20, 1)),
+                "the other channels are not in its way"
+            );
 
             Eventually.True(() => node.CountEvents("lost", PeerChannel.Bulk) == 1, "the deaf peer is dropped");
-            Assert.False(node.Transport.Send(Two, PeerChannel.Bulk, TestFrames.Whole(20, 1)), "nothing is queued for it");
+            Assert.False(
+                node.Transport.Send(Two, PeerChannel.Bulk, TestFrames.Whole(20, 1)),
+                "nothing is queued for it"
+            );
             deafEnds.Add(WelcomeAndStopReading(deaf));
             Eventually.True(() => node.CountEvents("connected", PeerChannel.Bulk) == 2, "it is probed again");
         }
@@ -212,13 +251,17 @@ public sealed class PeerTransportTests
         {
             using Socket end = impostor.AcceptSocket();
             HandshakeRequest hello = ReadRequest(end);
-            end.Send(HandshakeFrames.Encode(new HandshakeResponse
-            {
-                Version = HandshakeRules.MaxVersion,
-                ClusterId = hello.ClusterId + (misfit == "cluster" ? 1u : 0),
-                NodeId = hello.TargetId,
-                Name = misfit == "name" ? "n3" : hello.TargetName,
-            }));
+            end.Send(
+                HandshakeFrames.Encode(
+                    new HandshakeResponse
+                    {
+                        Version = HandshakeRules.MaxVersion,
+                        ClusterId = hello.ClusterId + (misfit == "cluster" ? 1u : 0),
+                        NodeId = hello.TargetId,
+                        Name = misfit == "name" ? "n3" : hello.TargetName,
+                    }
+                )
+            );
             Assert.True(PeerNodeHarness.IsClosedByOtherSide(end));
         }
 
@@ -232,12 +275,26 @@ public sealed class PeerTransportTests
         Configuration members = PeerNodeHarness.Members(2);
         using PeerNodeHarness two = PeerNodeHarness.Listen(members, id: 2);
         PeerIdentity self = new(PeerNodeHarness.Cluster, One, "n1", "", "127.0.0.1:7501");
-        using PeerTransport transport = new(self, () => members, _ => ["127.0.0.1:1", $"127.0.0.1:{two.Port}"], PeerNodeHarness.Limits,
-            new PeerSockets(new PeerCounterCollector()), Supervisors.Strict(),
-            Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
+        using PeerTransport transport = new(
+            self,
+            () => members,
+            _ => ["127.0.0.1:1", $"127.0.0.1:{two.Port}"],
+            PeerNodeHarness.Limits,
+            new PeerSockets(new PeerCounterCollector()),
+            Supervisors.Strict(),
+            Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance
+        );
         two.Dial();
         int connected = 0;
-        transport.Start(new PeerCallbacks((_, _, _) => null, (_, _) => Interlocked.Increment(ref connected), (_, _) => { }, _ => { }), members);
+        transport.Start(
+            new PeerCallbacks(
+                (_, _, _) => null,
+                (_, _) => Interlocked.Increment(ref connected),
+                (_, _) => { },
+                _ => { }
+            ),
+            members
+        );
 
         Eventually.True(() => Volatile.Read(ref connected) == 3, "the second address is tried");
     }
@@ -249,17 +306,37 @@ public sealed class PeerTransportTests
     public void Connection_WithACopyOfARunningMember_IsRefused(bool copyDials)
     {
         const string Nowhere = "127.0.0.1:1";
-        PeerLimits limits = PeerNodeHarness.Limits with { ConnectTimeoutMs = 60_000, HandshakeTimeoutMs = 60_000, AcceptTimeoutMs = 60_000 };
-        using PeerNodeHarness original = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 2, listenerLimits: limits);
-        Configuration members = PeerNodeHarness.Members(2).Map(member => member.Id == Two ? member with { PeerAddress = AddressOf(original) } : member);
+        PeerLimits limits = PeerNodeHarness.Limits with
+        {
+            ConnectTimeoutMs = 60_000,
+            HandshakeTimeoutMs = 60_000,
+            AcceptTimeoutMs = 60_000,
+        };
+        using PeerNodeHarness original = PeerNodeHarness.Listen(
+            PeerNodeHarness.Members(2),
+            id: 2,
+            listenerLimits: limits
+        );
+        Configuration members = PeerNodeHarness
+            .Members(2)
+            .Map(member => member.Id == Two ? member with { PeerAddress = AddressOf(original) } : member);
         int port = Ports.Next();
-        using PeerNodeHarness copy = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 2, limits,
-            addressOf: _ => copyDials ? $"127.0.0.1:{port}" : Nowhere);
-        using PeerNodeHarness one = PeerNodeHarness.Listen(members, id: 1, limits, port, _ => copyDials ? Nowhere : AddressOf(copy));
+        using PeerNodeHarness copy = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 2, limits, addressOf: _ =>
+            copyDials ? $"127.0.0.1:{port}" : Nowhere
+        );
+        using PeerNodeHarness one = PeerNodeHarness.Listen(members, id: 1, limits, port, _ =>
+            copyDials ? Nowhere : AddressOf(copy)
+        );
         one.Dial();
         copy.Dial();
 
-        Eventually.True(() => one.Transport.Duplicates.Recent.Contains(new("n2", AddressOf(original), copyDials ? Nowhere : AddressOf(copy))), "it is refused");
+        Eventually.True(
+            () =>
+                one.Transport.Duplicates.Recent.Contains(
+                    new("n2", AddressOf(original), copyDials ? Nowhere : AddressOf(copy))
+                ),
+            "it is refused"
+        );
         Assert.Empty(one.Events);
         Assert.False(one.Transport.HasConnectionFrom(Two));
 
@@ -281,7 +358,13 @@ public sealed class PeerTransportTests
     {
         Socket end = listener.AcceptSocket();
         HandshakeRequest hello = ReadRequest(end);
-        HandshakeResponse welcome = new() { Version = hello.MaxVersion, ClusterId = hello.ClusterId, NodeId = hello.TargetId, Name = hello.TargetName };
+        HandshakeResponse welcome = new()
+        {
+            Version = hello.MaxVersion,
+            ClusterId = hello.ClusterId,
+            NodeId = hello.TargetId,
+            Name = hello.TargetName,
+        };
         end.Send(HandshakeFrames.Encode(welcome));
         return end;
     }

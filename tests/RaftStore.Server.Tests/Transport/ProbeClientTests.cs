@@ -19,7 +19,10 @@ public sealed class ProbeClientTests
 
         PeerInfo found = ProbeClient.Ask(Asker, $"127.0.0.1:{node.Port}", 10_000, new PeerSockets(node.Meter));
 
-        Assert.Equal(("n1", NodeStage.Formed, PeerNodeHarness.Cluster, N1), (found.Name, found.Stage, found.Cluster, found.Id));
+        Assert.Equal(
+            ("n1", NodeStage.Formed, PeerNodeHarness.Cluster, N1),
+            (found.Name, found.Stage, found.Cluster, found.Id)
+        );
         Assert.Equal(0, node.Meter.Snapshot.HandshakesRefused);
         Assert.Empty(node.Received);
     }
@@ -46,7 +49,14 @@ public sealed class ProbeClientTests
 
         Assert.True(InitialCluster.AreEqual(said.InitialMembers, heard.InitialMembers!));
         Assert.Equal(said.UnboundAddresses, heard.UnboundAddresses);
-        Assert.Equal(said, heard with { InitialMembers = said.InitialMembers, UnboundAddresses = said.UnboundAddresses });
+        Assert.Equal(
+            said,
+            heard with
+            {
+                InitialMembers = said.InitialMembers,
+                UnboundAddresses = said.UnboundAddresses,
+            }
+        );
     }
 
     [Fact]
@@ -60,10 +70,20 @@ public sealed class ProbeClientTests
             await socket.ReceiveAsync(new byte[1]);
         });
 
-        PeerProbeResult wrong = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerCounterCollector()));
+        PeerProbeResult wrong = await PeerProbeResult.AskAsync(
+            Asker,
+            web.LocalEndpoint.ToString()!,
+            10_000,
+            new PeerSockets(new PeerCounterCollector())
+        );
         await responding;
         web.Stop();
-        PeerProbeResult nobody = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerCounterCollector()));
+        PeerProbeResult nobody = await PeerProbeResult.AskAsync(
+            Asker,
+            web.LocalEndpoint.ToString()!,
+            10_000,
+            new PeerSockets(new PeerCounterCollector())
+        );
 
         Assert.Null(wrong.Node);
         Assert.Contains("not those of a RaftStore peer", wrong.Error);
@@ -79,9 +99,22 @@ public sealed class ProbeClientTests
     [InlineData("n4", NodeStage.Forming, 0UL, 0UL, "is bootstrapping its own cluster")]
     [InlineData("n4", NodeStage.Formed, 1UL, 0UL, "has its old data")]
     [InlineData("n4", NodeStage.Formed, 2UL, 0UL, "of cluster 0000000000000002")]
-    public void JudgeNew_EachResponse_AcceptsOnlyAnEmptyNode(string name, NodeStage stage, ulong cluster, ulong instance, string? reason)
+    public void JudgeNew_EachResponse_AcceptsOnlyAnEmptyNode(
+        string name,
+        NodeStage stage,
+        ulong cluster,
+        ulong instance,
+        string? reason
+    )
     {
-        PeerInfo found = new() { Name = name, Stage = stage, Incarnation = 1, Cluster = new ClusterId(cluster), Instance = instance };
+        PeerInfo found = new()
+        {
+            Name = name,
+            Stage = stage,
+            Incarnation = 1,
+            Cluster = new ClusterId(cluster),
+            Instance = instance,
+        };
 
         string? judged = MemberReachability.EvaluateNew(found, "n4", instance: 7, new ClusterId(1));
 

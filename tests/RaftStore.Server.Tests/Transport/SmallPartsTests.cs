@@ -76,8 +76,10 @@ public sealed class SmallPartsTests
     [InlineData("h:65536")]
     [InlineData("h:-1")]
     [InlineData("h: 1")]
-    public void PeerAddress_Malformed_IsRefused(string text) => Assert.Throws<FormatException>(() => PeerAddress.Parse(text));
+    public void PeerAddress_Malformed_IsRefused(string text) =>
+        Assert.Throws<FormatException>(() => PeerAddress.Parse(text));
 
     [Fact]
-    public void PeerAddress_Name_IsResolved() => Assert.Contains(new IPEndPoint(IPAddress.Loopback, 1), PeerAddress.Parse("localhost:1").Resolve());
+    public void PeerAddress_Name_IsResolved() =>
+        Assert.Contains(new IPEndPoint(IPAddress.Loopback, 1), PeerAddress.Parse("localhost:1").Resolve());
 }

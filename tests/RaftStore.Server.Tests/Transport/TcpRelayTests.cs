@@ -60,7 +60,9 @@ public sealed class TcpRelayTests : IDisposable
 
         _relay.ResetAll();
 
-        await Assert.ThrowsAsync<IOException>(() => _caller.GetStream().ReadAsync(new byte[1], _deadline.Token).AsTask());
+        await Assert.ThrowsAsync<IOException>(() =>
+            _caller.GetStream().ReadAsync(new byte[1], _deadline.Token).AsTask()
+        );
     }
 
     public void Dispose()

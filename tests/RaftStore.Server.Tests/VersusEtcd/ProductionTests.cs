@@ -22,6 +22,12 @@ public sealed class ProductionTests
         Assert.Empty(_samples);
     }
 
-    private Task<bool> MeasureAsync(Exception failure) => new Production(new(1000, [1], [1], [1], 1, 1), _samples)
-        .MeasureAsync(Scenario.Agents, "etcd", "agents", 100, () => Task.FromException<Dictionary<Metric, double>>(failure));
+    private Task<bool> MeasureAsync(Exception failure) =>
+        new Production(new(1000, [1], [1], [1], 1, 1), _samples).MeasureAsync(
+            Scenario.Agents,
+            "etcd",
+            "agents",
+            100,
+            () => Task.FromException<Dictionary<Metric, double>>(failure)
+        );
 }

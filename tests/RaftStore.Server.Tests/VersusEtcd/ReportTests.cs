@@ -11,7 +11,13 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Table_SeveralRounds_ShowsMediansAndRatio()
     {
-        string page = Write([Puts("RaftStore", 9000), Puts("RaftStore", 100), Puts("RaftStore", 3000), Puts("etcd", 1000), Puts("etcd", 3000)]);
+        string page = Write([
+            Puts("RaftStore", 9000),
+            Puts("RaftStore", 100),
+            Puts("RaftStore", 3000),
+            Puts("etcd", 1000),
+            Puts("etcd", 3000),
+        ]);
 
         Assert.Contains("| put | 64 | 3,000 | 2,000 | 1.50 |", page);
     }
@@ -28,8 +34,7 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Table_FigureOfOneStoreMissing_HasNoRatio()
     {
-        string page = Write(
-        [
+        string page = Write([
             new(Scenario.Rate, "RaftStore", "put", 8000, new() { [Metric.OpsPerSecond] = 8000, [Metric.P50Ms] = 2 }),
             new(Scenario.Rate, "etcd", "put", 8000, new() { [Metric.OpsPerSecond] = 4000 }),
         ]);
@@ -41,7 +46,10 @@ public sealed class ReportTests : IDisposable
     public void Page_FailedRun_SaysSoAndKeepsNoOldPlot()
     {
         Write(EveryScenario());
-        string page = Write([new(Scenario.Empty, "RaftStore", "put", 1, new() { [Metric.Errors] = 7 })], isComplete: false);
+        string page = Write(
+            [new(Scenario.Empty, "RaftStore", "put", 1, new() { [Metric.Errors] = 7 })],
+            isComplete: false
+        );
 
         Assert.Contains("The run failed", page);
         Assert.Contains("RaftStore 7.", page);
@@ -51,7 +59,10 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Plots_EveryScenario_AreLinkedSmallSvgFiles()
     {
-        string[] linked = [.. Regex.Matches(Write(EveryScenario()), @"\((\S+\.svg)\)").Select(match => match.Groups[1].Value)];
+        string[] linked =
+        [
+            .. Regex.Matches(Write(EveryScenario()), @"\((\S+\.svg)\)").Select(match => match.Groups[1].Value),
+        ];
 
         Assert.Equal(7, linked.Length);
         Assert.All(linked.Select(Read), svg =>
@@ -77,7 +88,10 @@ public sealed class ReportTests : IDisposable
     {
         Sample fleet = new(Scenario.Agents, "RaftStore", "agents", 10000, new() { [Metric.CpuMsPerSecond] = 300 });
 
-        string page = Write([fleet, fleet with { Store = "etcd" }, fleet with { Store = "etcd", Values = [], Failure = "No leader." }], part: Part.Fleet);
+        string page = Write(
+            [fleet, fleet with { Store = "etcd" }, fleet with { Store = "etcd", Values = [], Failure = "No leader." }],
+            part: Part.Fleet
+        );
 
         Assert.Contains("| 10,000 | 300 | failed | – |", page);
         Assert.Contains("**etcd failed** at agents 10,000: No leader.", page);
@@ -86,31 +100,54 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Parts_WrittenInTurn_KeepEachOthersFilesAndLinkToThem()
     {
-        Dictionary<Part, string> pages = Enumerable.Reverse(Enum.GetValues<Part>()).ToDictionary(part => part, part => Write(EveryScenario(), part: part));
+        Dictionary<Part, string> pages = Enumerable
+            .Reverse(Enum.GetValues<Part>())
+            .ToDictionary(part => part, part => Write(EveryScenario(), part: part));
 
         Assert.All(pages, page => Assert.Equal(page.Value, Read(Report.PageOf(page.Key))));
-        IEnumerable<string> linked = pages.Values.SelectMany(page => Regex.Matches(page, @"\]\((\S+)\)")).Select(match => match.Groups[1].Value);
+        IEnumerable<string> linked = pages
+            .Values.SelectMany(page => Regex.Matches(page, @"\]\((\S+)\)"))
+            .Select(match => match.Groups[1].Value);
         Assert.Equal(_directory.GetFiles().Select(file => file.Name).Order(), linked.Append(Report.PageName).Order());
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    private static Sample Puts(string store, double rate) => new(Scenario.Empty, store, "put", 64, new() { [Metric.OpsPerSecond] = rate });
+    private static Sample Puts(string store, double rate) =>
+        new(Scenario.Empty, store, "put", 64, new() { [Metric.OpsPerSecond] = rate });
 
     private static List<Sample> EveryScenario() =>
-    [
-        .. from scenario in Enum.GetValues<Scenario>()
-           from store in new[] { "RaftStore", "etcd" }
-           from size in new[] { 0, 10, 1000 }
-           select new Sample(scenario, store, "put", size, Report.MetricsOf(scenario).ToDictionary(metric => metric, _ => size + 0.5)),
-    ];
+        [
+            .. from scenario in Enum.GetValues<Scenario>()
+            from store in new[] { "RaftStore", "etcd" }
+            from size in new[] { 0, 10, 1000 }
+            select new Sample(
+                scenario,
+                store,
+                "put",
+                size,
+                Report.MetricsOf(scenario).ToDictionary(metric => metric, _ => size + 0.5)
+            ),
+        ];
 
     private string Read(string name) => File.ReadAllText(Path.Combine(_directory.FullName, name));
 
     private string Write(List<Sample> samples, bool isComplete = true, Part part = Part.Busy)
     {
-        StoreInfo[] stores = [.. samples.Select(sample => sample.Store).Distinct().Select(name => new StoreInfo(name, $"{name} 1.0", "--name n0"))];
-        Report.Write(new(new(2026, 1, 2), "2 cores", new(1000, [64], [8000], [1], 3, 1.5), stores, samples, isComplete) { Part = part }, _directory.FullName);
+        StoreInfo[] stores =
+        [
+            .. samples
+                .Select(sample => sample.Store)
+                .Distinct()
+                .Select(name => new StoreInfo(name, $"{name} 1.0", "--name n0")),
+        ];
+        Report.Write(
+            new(new(2026, 1, 2), "2 cores", new(1000, [64], [8000], [1], 3, 1.5), stores, samples, isComplete)
+            {
+                Part = part,
+            },
+            _directory.FullName
+        );
         return Read(Report.PageOf(part));
     }
 }

@@ -12,11 +12,13 @@ public sealed class CompactionTests
     [Theory]
     [InlineData(600, 10)]
     [InlineData(1, 1 << 20)]
-    public Task Watches_PutsAndAtOnceACompaction_GetEveryChangeWithItsPrevious(int watches, int valueBytes) => PutAndCompactAsync(watches, valueBytes);
+    public Task Watches_PutsAndAtOnceACompaction_GetEveryChangeWithItsPrevious(int watches, int valueBytes) =>
+        PutAndCompactAsync(watches, valueBytes);
 
     [Fact]
     [Trait("Category", "Extended")]
-    public Task Watches_TenOfLongValues_GetEveryChangeWithItsPrevious() => PutAndCompactAsync(watches: 10, valueBytes: 1 << 20);
+    public Task Watches_TenOfLongValues_GetEveryChangeWithItsPrevious() =>
+        PutAndCompactAsync(watches: 10, valueBytes: 1 << 20);
 
     [Fact]
     public async Task IdleWatch_OtherKeysChange_LearnsARevisionToResumeFromAfterACompaction()
@@ -30,7 +32,9 @@ public sealed class CompactionTests
         long revision = await etcd.PutAsync("other", "2");
         await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision, Physical = true });
 
-        await Eventually.HoldsAsync("the watch is notified", async () => (await stream.NextAsync()).Header!.Revision == revision);
+        await Eventually.HoldsAsync("the watch is notified", async () =>
+            (await stream.NextAsync()).Header!.Revision == revision
+        );
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() });
         await Eventually.HoldsAsync("the watch has ended", async () => (await stream.NextAsync()).Canceled);
@@ -68,7 +72,10 @@ public sealed class CompactionTests
                 Assert.False(response.Canceled);
                 foreach (Event change in response.Events!)
                 {
-                    Assert.Equal((seen[response.WatchId], ++seen[response.WatchId]), (change.PrevKv?.ModRevision, change.Kv!.ModRevision));
+                    Assert.Equal(
+                        (seen[response.WatchId], ++seen[response.WatchId]),
+                        (change.PrevKv?.ModRevision, change.Kv!.ModRevision)
+                    );
                 }
             }
         }

@@ -21,7 +21,8 @@ public sealed class ProgressNotifierTests
     }
 
     [Fact]
-    public void Watches_RevisionStandsStill_AreNotifiedOnceAndThenAfterTheInterval() => Assert.Equal([Fleet, 0, Fleet], [Pass(2), Pass(598), Pass(2)]);
+    public void Watches_RevisionStandsStill_AreNotifiedOnceAndThenAfterTheInterval() =>
+        Assert.Equal([Fleet, 0, Fleet], [Pass(2), Pass(598), Pass(2)]);
 
     [Fact]
     public void Watches_RevisionMoves_TakeTurnsWhileItDoes()

@@ -16,7 +16,9 @@ public sealed class WatchIndexTests
         for (int step = 0; step < 5000; step++)
         {
             WatchQuery query = new(RangeFrom(random)) { KeysOnly = random.Next(2) == 0 };
-            WatchGroup? same = all.Find(group => group.Query.Keys.IsSameAs(query.Keys) && group.Query.KeysOnly == query.KeysOnly);
+            WatchGroup? same = all.Find(group =>
+                group.Query.Keys.IsSameAs(query.Keys) && group.Query.KeysOnly == query.KeysOnly
+            );
             Assert.Same(same, index.Get(query));
             if (same is null)
             {
@@ -44,11 +46,12 @@ public sealed class WatchIndexTests
 
     private static byte[] KeyFrom(Random random) => random.GetItems<byte>([0, 1, 2, 255], random.Next(4));
 
-    private static KeyRange RangeFrom(Random random) => random.Next(8) switch
-    {
-        0 => KeyRange.From(KeyFrom(random)),
-        < 3 => KeyRange.Between(KeyFrom(random), KeyFrom(random)),
-        < 5 => KeyRange.Prefix(KeyFrom(random)),
-        _ => KeyRange.Only(KeyFrom(random)),
-    };
+    private static KeyRange RangeFrom(Random random) =>
+        random.Next(8) switch
+        {
+            0 => KeyRange.From(KeyFrom(random)),
+            < 3 => KeyRange.Between(KeyFrom(random), KeyFrom(random)),
+            < 5 => KeyRange.Prefix(KeyFrom(random)),
+            _ => KeyRange.Only(KeyFrom(random)),
+        };
 }

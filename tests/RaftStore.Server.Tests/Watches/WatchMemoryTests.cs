@@ -44,7 +44,10 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     {
         (WatchStream large, WatchStream small) = (await WatchAsync(Only("large")), await WatchAsync(Only("small")));
         MemoryLimiter memory = Budget.Responses;
-        MemoryLimiter.Permit[] all = [.. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!)];
+        MemoryLimiter.Permit[] all =
+        [
+            .. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!),
+        ];
         await _etcd.PutAsync("large", LongValue);
         await _etcd.PutAsync("small", "v");
 
@@ -66,7 +69,10 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         long bytes = Budget.Streams.UsedBytes;
         await CreateAsync(stream, "large");
         MemoryLimiter memory = Budget.Responses;
-        MemoryLimiter.Permit[] all = [.. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!)];
+        MemoryLimiter.Permit[] all =
+        [
+            .. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!),
+        ];
         await _etcd.PutAsync("large", LongValue);
         await _etcd.PutAsync("small", "v");
         Assert.Equal(1, (await stream.NextAsync()).WatchId);
@@ -85,7 +91,8 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         // Each value counts twice, so these are 15 MiB for a backlog of 6.6 MiB.
         const int Keys = 40;
         WatchStream other = await WatchAsync(Only("last"));
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> paused = Own(new EtcdCaller(_server.BaseAddress)).Open(EtcdMethods.Watch);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> paused = Own(new EtcdCaller(_server.BaseAddress))
+            .Open(EtcdMethods.Watch);
         for (int i = 0; i < Keys; i++)
         {
             Assert.False((await CreateAsync(paused, $"k{i}")).Canceled);
@@ -102,14 +109,20 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         // The messages that the client has not read are still in the backlog, which counts them.
         Assert.InRange(Watches.BacklogBytes, 1 << 20, Budget.WatchBacklogBytes + (1 << 20));
         Assert.InRange(Budget.Responses.UsedBytes, 0, 1 << 20);
-        List<string> keys = await paused.ResponseStream.ReadAllAsync().Take(Keys).Select(one => Text(Assert.Single(one.Events!).Kv!.Key)).ToListAsync();
+        List<string> keys = await paused
+            .ResponseStream.ReadAllAsync()
+            .Take(Keys)
+            .Select(one => Text(Assert.Single(one.Events!).Kv!.Key))
+            .ToListAsync();
         Assert.Equal(Keys, keys.Distinct().Count());
     }
 
     [Fact]
     public async Task Backlog_ChangeOfManyRanges_CountsOnceAndIsShared()
     {
-        WatchStream[] watches = await Concurrently.RunAsync(50, i => WatchAsync(new WatchQuery(KeyRange.From(Bytes($"a{i}")))));
+        WatchStream[] watches = await Concurrently.RunAsync(50, i =>
+            WatchAsync(new WatchQuery(KeyRange.From(Bytes($"a{i}"))))
+        );
         WatchStream other = await WatchAsync(Only("0"));
         await _etcd.PutAsync("k", LongValue);
         await _etcd.PutAsync("0", "v");
@@ -131,11 +144,27 @@ public sealed class WatchMemoryTests : IAsyncLifetime
             share.Add(permit);
         }
 
-        Assert.Contains($"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)", (await CreateAsync(open, "more")).CancelReason);
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress)).Open(EtcdMethods.Watch);
-        Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => more.NextAsync())).StatusCode);
-        await ProblemAssert.IsAsync(ProblemType.Overloaded, await _server.Client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead));
-        (await Watches.WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), Only("of another client"), after: null)).Stream!.Dispose();
+        Assert.Contains(
+            $"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)",
+            (await CreateAsync(open, "more")).CancelReason
+        );
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress))
+            .Open(EtcdMethods.Watch);
+        Assert.Equal(
+            StatusCode.ResourceExhausted,
+            (await Assert.ThrowsAsync<RpcException>(() => more.NextAsync())).StatusCode
+        );
+        await ProblemAssert.IsAsync(
+            ProblemType.Overloaded,
+            await _server.Client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead)
+        );
+        (
+            await Watches.WatchAsync(
+                new ServiceCallContext(default, RequiredPermission.Keys),
+                Only("of another client"),
+                after: null
+            )
+        ).Stream!.Dispose();
         await _etcd.PutAsync("k", "v");
         Assert.Single((await open.NextAsync()).Events!);
 
@@ -147,7 +176,10 @@ public sealed class WatchMemoryTests : IAsyncLifetime
 
     private static WatchQuery Only(string key) => new(KeyRange.Only(Bytes(key)));
 
-    private static async Task<WatchResponse> CreateAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, string key)
+    private static async Task<WatchResponse> CreateAsync(
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream,
+        string key
+    )
     {
         await stream.CreateAsync(new WatchCreateRequest { Key = Bytes(key) });
         return await stream.NextAsync();
@@ -163,12 +195,18 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     private static async Task<List<WatchMessage>> ReadAsync(WatchStream watch)
     {
         List<WatchMessage> messages = [];
-        await Eventually.HoldsAsync("the watch has messages", async () => (messages = await PollAsync(watch)).Count > 0);
+        await Eventually.HoldsAsync("the watch has messages", async () =>
+            (messages = await PollAsync(watch)).Count > 0
+        );
         return messages;
     }
 
     private async Task<WatchStream> WatchAsync(WatchQuery query) =>
-        Own((await Watches.WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), query, after: null)).Stream!);
+        Own(
+            (
+                await Watches.WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), query, after: null)
+            ).Stream!
+        );
 
     private T Own<T>(T owned)
         where T : IDisposable

@@ -72,13 +72,20 @@ public sealed class WatchStreamTests
         using EtcdCaller writer = new(server.BaseAddress);
         await writer.PutAsync("a", new string('a', 300_000));
         long before = await writer.PutAsync("b", new string('b', 300_000));
-        await writer.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = EtcdCaller.Bytes("a"), RangeEnd = EtcdCaller.Bytes("c") });
+        await writer.CallAsync(
+            EtcdMethods.DeleteRange,
+            new DeleteRangeRequest { Key = EtcdCaller.Bytes("a"), RangeEnd = EtcdCaller.Bytes("c") }
+        );
         using WatchStream applied = await WatchAsync(server, "any");
         using KvReader reader = server.Service<NodeHost>().StartedReplica.OpenReader(ReaderKind.Node)!;
         List<bool> found = [];
 
         // The store's lock is not recursive, so this read would throw if the lock were still held.
-        reader.VisitChanges(before, (in KvChangeSpan change) => change.TryGetPrevious(out _), () => found.Add(reader.TryGet("a"u8, before, out _)));
+        reader.VisitChanges(
+            before,
+            (in KvChangeSpan change) => change.TryGetPrevious(out _),
+            () => found.Add(reader.TryGet("a"u8, before, out _))
+        );
 
         Assert.Equal([true, true], found);
     }
@@ -91,16 +98,27 @@ public sealed class WatchStreamTests
         using EtcdCaller writer = new(server.BaseAddress);
         foreach (int[] keys in Enumerable.Range(0, Keys).Chunk(100))
         {
-            RequestOp[] puts = [.. keys.Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}") } })];
+            RequestOp[] puts =
+            [
+                .. keys.Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}") } }),
+            ];
             await writer.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
         }
 
-        WatchStream[] greedy = await Concurrently.RunAsync(500, end => WatchAsync(server, UpTo($"l{end}"), IPAddress.IPv6Loopback));
+        WatchStream[] greedy = await Concurrently.RunAsync(500, end =>
+            WatchAsync(server, UpTo($"l{end}"), IPAddress.IPv6Loopback)
+        );
         using WatchStream modest = await WatchAsync(server, UpTo("m"), IPAddress.Loopback);
-        await writer.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") });
+        await writer.CallAsync(
+            EtcdMethods.DeleteRange,
+            new DeleteRangeRequest { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") }
+        );
 
         Assert.Equal((Keys, false), (Assert.Single(await ReadAsync(modest, 1)).Changes.Count, modest.ReadsHistory));
-        Assert.Equal((Keys, true), (Assert.Single(await ReadAsync(greedy[0], 1)).Changes.Count, greedy[0].ReadsHistory));
+        Assert.Equal(
+            (Keys, true),
+            (Assert.Single(await ReadAsync(greedy[0], 1)).Changes.Count, greedy[0].ReadsHistory)
+        );
 
         // The next change is dispatched to everybody again.
         await writer.PutAsync("k/next", "1");
@@ -111,10 +129,19 @@ public sealed class WatchStreamTests
         static KeyRange UpTo(string end) => KeyRange.Between(EtcdCaller.Bytes("k"), EtcdCaller.Bytes(end));
     }
 
-    private static Task<WatchStream> WatchAsync(TestServer server, string key) => WatchAsync(server, KeyRange.Only(EtcdCaller.Bytes(key)), from: null);
+    private static Task<WatchStream> WatchAsync(TestServer server, string key) =>
+        WatchAsync(server, KeyRange.Only(EtcdCaller.Bytes(key)), from: null);
 
-    private static async Task<WatchStream> WatchAsync(TestServer server, KeyRange keys, IPAddress? from) => (await server.Service<WatchService>()
-        .WatchAsync(new ServiceCallContext(new Caller(0, null, from), RequiredPermission.Keys), new WatchQuery(keys), after: null)).Stream!;
+    private static async Task<WatchStream> WatchAsync(TestServer server, KeyRange keys, IPAddress? from) =>
+        (
+            await server
+                .Service<WatchService>()
+                .WatchAsync(
+                    new ServiceCallContext(new Caller(0, null, from), RequiredPermission.Keys),
+                    new WatchQuery(keys),
+                    after: null
+                )
+        ).Stream!;
 
     private static async Task<List<WatchMessage>> ReadAsync(WatchStream watch, int count)
     {
@@ -122,7 +149,11 @@ public sealed class WatchStreamTests
         while (all.Count < count)
         {
             List<WatchMessage> next = [];
-            await new Services.Watches.WatchReader(watch).ReadAsync(next, TimeSpan.FromMinutes(1), CancellationToken.None);
+            await new Services.Watches.WatchReader(watch).ReadAsync(
+                next,
+                TimeSpan.FromMinutes(1),
+                CancellationToken.None
+            );
             Assert.True(next.Count > 0, $"the watch is silent, or has ended and would resume at {watch.ResumeAt}");
             all.AddRange(next);
         }

@@ -15,7 +15,9 @@ internal enum ApplicationPhase
     /// <summary>Calls may fail.</summary>
     Faulty,
 
-    /// <summary>Calls may still fail. The workloads finish their current step and then wait, which halves the cost of a run.</summary>
+    /// <summary>
+    /// Calls may still fail. The workloads finish their current step and then wait, which halves the cost of a run.
+    /// </summary>
     Recovering,
 
     /// <summary>Calls that start now must succeed.</summary>
@@ -30,7 +32,9 @@ internal enum ApplicationPhase
 internal readonly record struct CallResult<T>(T? Value, IRaftStoreFailure? Failure);
 
 /// <summary>One program with a real client, which all its workloads share.</summary>
-/// <param name="maySessionEnd">Whether an operator revokes sessions. If not, the cluster must never refuse a retry.</param>
+/// <param name="maySessionEnd">
+/// Whether an operator revokes sessions. If not, the cluster must never refuse a retry.
+/// </param>
 internal sealed class Application(ClientMachine machine, CommittedKeys keys, bool maySessionEnd)
 {
     public const string User = "app";
@@ -56,13 +60,16 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
 
     public IRaftStoreClient Client => _client!;
 
-    /// <summary>Creates the client with random options, runs all workloads to their end, and disposes of the client.</summary>
-    public void Start(SimulatedServers servers, params (string Name, Func<Task> RunAsync)[] workloads) => _ = machine.Start("client", async () =>
-    {
-        await using RaftStoreClient client = new(DrawOptions(servers));
-        _client = client;
-        await Task.WhenAll([.. workloads.Select(workload => machine.Start(workload.Name, workload.RunAsync))]);
-    });
+    /// <summary>
+    /// Creates the client with random options, runs all workloads to their end, and disposes of the client.
+    /// </summary>
+    public void Start(SimulatedServers servers, params (string Name, Func<Task> RunAsync)[] workloads) =>
+        _ = machine.Start("client", async () =>
+        {
+            await using RaftStoreClient client = new(DrawOptions(servers));
+            _client = client;
+            await Task.WhenAll([.. workloads.Select(workload => machine.Start(workload.Name, workload.RunAsync))]);
+        });
 
     /// <summary>Draws the rate of packets that are late or lost.</summary>
     public int DrawFaultsPerMille() => FaultsPerMille[Random.Below(FaultsPerMille.Length)];
@@ -77,12 +84,22 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
         }
     }
 
-    /// <summary>Makes one call. During the faults, the call may fail with a transient error, and the caller sometimes cancels it.</summary>
+    /// <summary>
+    /// Makes one call. During the faults, the call may fail with a transient error, and the caller sometimes cancels
+    /// it.
+    /// </summary>
     /// <param name="allowed">An error that is correct at any time.</param>
-    public async Task<CallResult<T>> CallAsync<T>(string what, Func<CancellationToken, Task<T>> call, RaftStoreErrorCode? allowed = null)
+    public async Task<CallResult<T>> CallAsync<T>(
+        string what,
+        Func<CancellationToken, Task<T>> call,
+        RaftStoreErrorCode? allowed = null
+    )
     {
         bool mayFail = !IsCalm;
-        TimeSpan patience = mayFail && Random.OneIn(8) ? TimeSpan.FromMilliseconds(Random.Between(1, Random.OneIn(2) ? 5 : 2_000)) : Timeout.InfiniteTimeSpan;
+        TimeSpan patience =
+            mayFail && Random.OneIn(8)
+                ? TimeSpan.FromMilliseconds(Random.Between(1, Random.OneIn(2) ? 5 : 2_000))
+                : Timeout.InfiniteTimeSpan;
         using CancellationTokenSource caller = new(patience, machine);
         try
         {
@@ -93,7 +110,10 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
         catch (OperationCanceledException cancelled) when (caller.IsCancellationRequested)
         {
             Coverage.Hit("call cancelled by its caller");
-            return new(default, cancelled as IRaftStoreFailure ?? new RaftStoreCanceledException(WriteOutcome.Unknown, caller.Token));
+            return new(
+                default,
+                cancelled as IRaftStoreFailure ?? new RaftStoreCanceledException(WriteOutcome.Unknown, caller.Token)
+            );
         }
         catch (RaftStoreException failure)
         {
@@ -104,8 +124,10 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
                 RaftStoreErrorCode.QuotaReached => machine.World.Profile.Has(Fault.DiskFull),
                 _ => failure.IsTransient,
             };
-            SimAssert.That(failure.Code == allowed || (mayFail && isExcused),
-                $"{what} of {machine.Name} fails {(mayFail ? "without a cause" : "after the faults")} with {failure.Code}: {failure.Message}");
+            SimAssert.That(
+                failure.Code == allowed || (mayFail && isExcused),
+                $"{what} of {machine.Name} fails {(mayFail ? "without a cause" : "after the faults")} with {failure.Code}: {failure.Message}"
+            );
             return new(default, failure);
         }
     }
@@ -113,7 +135,9 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
     private RaftStoreClientOptions DrawOptions(SimulatedServers servers)
     {
         SimulatedWorld world = machine.World;
-        IEnumerable<SimulatedMachine> seeds = Random.OneIn(4) ? [world.Machines[Random.Below(world.Machines.Count)]] : world.Machines;
+        IEnumerable<SimulatedMachine> seeds = Random.OneIn(4)
+            ? [world.Machines[Random.Below(world.Machines.Count)]]
+            : world.Machines;
         RetryMeter retries = new(machine);
         int faultsPerMille = DrawFaultsPerMille();
         RaftStoreClientOptions options = new()
@@ -132,8 +156,10 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
                 return new SimulatedHttpHandler(machine, servers, faultsPerMille, retries);
             },
         };
-        world.Trace.Print($"{machine.Name} uses {options};ExactlyOnce={options.ExactlyOnce};UseHttp2={options.UseHttp2};Timeout={options.Timeout}; "
-            + $"{faultsPerMille} of 1000 packets are late or lost");
+        world.Trace.Print(
+            $"{machine.Name} uses {options};ExactlyOnce={options.ExactlyOnce};UseHttp2={options.UseHttp2};Timeout={options.Timeout}; "
+                + $"{faultsPerMille} of 1000 packets are late or lost"
+        );
         return options;
     }
 }

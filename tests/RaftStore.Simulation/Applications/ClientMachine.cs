@@ -7,9 +7,12 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Applications;
 
 /// <summary>The machine of an application: its clock, its thread pool, and its links to the nodes.</summary>
-/// <remarks>A library must not resume on a <see cref="SynchronizationContext"/>, so <see cref="VirtualScheduler"/> cannot run it. But without any context, an
-/// <c>await</c> continues on the thread that completes the task, which is the simulator's. <see cref="ClientRuntime"/> turns all other work into events. A run
-/// fails if the client reads the clock anywhere else, because the seed would then not replay.</remarks>
+/// <remarks>
+/// A library must not resume on a <see cref="SynchronizationContext"/>, so <see cref="VirtualScheduler"/> cannot run
+/// it. But without any context, an <c>await</c> continues on the thread that completes the task, which is the
+/// simulator's. <see cref="ClientRuntime"/> turns all other work into events. A run fails if the client reads the clock
+/// anywhere else, because the seed would then not replay.
+/// </remarks>
 internal sealed class ClientMachine : VirtualTimeProvider
 {
     /// <summary>The longest time until a thread runs new work.</summary>
@@ -30,7 +33,12 @@ internal sealed class ClientMachine : VirtualTimeProvider
         Name = $"app{number}";
         world.Applications.Add(this);
         Random = new RandomStream(world.Seed, Name);
-        _runtime = new SimulatedRuntime(Scheduler = new EventScheduler(this), this, new Random(Random.Below(int.MaxValue)), Name);
+        _runtime = new SimulatedRuntime(
+            Scheduler = new EventScheduler(this),
+            this,
+            new Random(Random.Below(int.MaxValue)),
+            Name
+        );
     }
 
     public SimulatedWorld World { get; }
@@ -57,11 +65,14 @@ internal sealed class ClientMachine : VirtualTimeProvider
     public List<string> Running { get; } = [];
 
     /// <summary>The time until the link to a node works again, in microseconds; 0 if it works.</summary>
-    public long CutForUs(SimulatedMachine node) => Math.Max(0, _cutUntilUs.GetValueOrDefault(node) - World.Events.NowUs);
+    public long CutForUs(SimulatedMachine node) =>
+        Math.Max(0, _cutUntilUs.GetValueOrDefault(node) - World.Events.NowUs);
 
     public void Cut(IReadOnlyList<SimulatedMachine> nodes, long durationMs)
     {
-        World.Trace.Print($"{Name} is cut off from {string.Join(", ", nodes.Select(node => node.Id))} for {durationMs} ms");
+        World.Trace.Print(
+            $"{Name} is cut off from {string.Join(", ", nodes.Select(node => node.Id))} for {durationMs} ms"
+        );
         foreach (SimulatedMachine node in nodes)
         {
             _cutUntilUs[node] = World.Events.NowUs + Math.Max(1000 * durationMs, CutForUs(node));
@@ -90,16 +101,16 @@ internal sealed class ClientMachine : VirtualTimeProvider
 
     /// <summary>Runs code on this machine after a delay, or once the machine resumes.</summary>
     public void Schedule(long delayUs, Action action) => World.Events.After(delayUs, () =>
-    {
-        if (PausedUntilUs > World.Events.NowUs)
         {
-            Schedule(PausedUntilUs - World.Events.NowUs, action);
-        }
-        else
-        {
-            Run(action);
-        }
-    });
+            if (PausedUntilUs > World.Events.NowUs)
+            {
+                Schedule(PausedUntilUs - World.Events.NowUs, action);
+            }
+            else
+            {
+                Run(action);
+            }
+        });
 
     /// <summary>Starts async code on this machine. An exception of that code fails the run.</summary>
     /// <returns>Completes when the code has finished.</returns>
@@ -126,12 +137,16 @@ internal sealed class ClientMachine : VirtualTimeProvider
         }
     }
 
-    /// <summary>Ends the run through an event, because the client would catch the exception, or nobody would await it.</summary>
+    /// <summary>
+    /// Ends the run through an event, because the client would catch the exception, or nobody would await it.
+    /// </summary>
     public void Fail(Exception failure) => World.Events.After(0, () => ExceptionDispatchInfo.Throw(failure));
 
-    public Task DelayAsync(long delayMs) => ClientRuntime.Delay(TimeSpan.FromMilliseconds(delayMs), this, CancellationToken.None);
+    public Task DelayAsync(long delayMs) =>
+        ClientRuntime.Delay(TimeSpan.FromMilliseconds(delayMs), this, CancellationToken.None);
 
-    public void ThrowIfEscaped() => SimAssert.That(_escape is null, $"the client has left the simulator; use ClientRuntime: {_escape}");
+    public void ThrowIfEscaped() =>
+        SimAssert.That(_escape is null, $"the client has left the simulator; use ClientRuntime: {_escape}");
 
     private void Run(Action action)
     {
@@ -162,7 +177,8 @@ internal sealed class ClientMachine : VirtualTimeProvider
 
     private sealed class EventScheduler(ClientMachine machine) : TaskScheduler
     {
-        protected override void QueueTask(Task task) => machine.After(machine.Random.Between(1, MaxSwitchUs), () => TryExecuteTask(task));
+        protected override void QueueTask(Task task) =>
+            machine.After(machine.Random.Between(1, MaxSwitchUs), () => TryExecuteTask(task));
 
         protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
 

@@ -7,12 +7,15 @@ namespace RaftStore.Simulation.Applications;
 /// <param name="Value">Null if the key was deleted.</param>
 internal sealed record KeyVersion(string Key, string? Value, long Revision)
 {
-    public static KeyVersion Of(StoreEntry entry) => new(entry.Key.ToString(), entry.Value.ToString(), entry.ModRevision);
+    public static KeyVersion Of(StoreEntry entry) =>
+        new(entry.Key.ToString(), entry.Value.ToString(), entry.ModRevision);
 
     public override string ToString() => $"{Key}={Value ?? "deleted"} at {Revision}";
 }
 
-/// <summary>The truth that the applications' observations are compared with: every change that the cluster has committed.</summary>
+/// <summary>
+/// The truth that the applications' observations are compared with: every change that the cluster has committed.
+/// </summary>
 internal sealed class CommittedKeys
 {
     private readonly ReferenceStore _reference;
@@ -33,25 +36,38 @@ internal sealed class CommittedKeys
 
     public KvView View => _reference.View;
 
-    /// <summary>The highest revision that any application has seen. A call that starts now must not see an older state.</summary>
+    /// <summary>
+    /// The highest revision that any application has seen. A call that starts now must not see an older state.
+    /// </summary>
     public long Observed { get; private set; }
 
     public void Observe(long revision) => Observed = Math.Max(Observed, revision);
 
     /// <summary>A key at a revision; null if it did not exist then.</summary>
     public KeyVersion? At(string key, long revision) =>
-        _versions.GetValueOrDefault(key)?.FindLast(version => version.Revision <= revision) is { Value: not null } found ? found : null;
+        _versions.GetValueOrDefault(key)?.FindLast(version => version.Revision <= revision) is { Value: not null } found
+            ? found
+            : null;
 
     /// <summary>The keys with a prefix at a revision, in order.</summary>
     public IEnumerable<KeyVersion> AllAt(string prefix, long revision) =>
         _versions.Keys.Where(key => key.StartsWith(prefix)).Select(key => At(key, revision)).OfType<KeyVersion>();
 
-    /// <summary>The changes below a prefix in the revisions (<paramref name="after"/>, <paramref name="upTo"/>], in order.</summary>
+    /// <summary>
+    /// The changes below a prefix in the revisions (<paramref name="after"/>, <paramref name="upTo"/>], in order.
+    /// </summary>
     public IEnumerable<KeyVersion> Changes(string prefix, long after, long upTo) =>
-        _reference.Changes(after, upTo).Select(change => VersionOf(change.Item)).Where(version => version.Key.StartsWith(prefix));
+        _reference
+            .Changes(after, upTo)
+            .Select(change => VersionOf(change.Item))
+            .Where(version => version.Key.StartsWith(prefix));
 
     private static KeyVersion VersionOf(KvItem item) =>
-        new(Encoding.UTF8.GetString(item.Key.Span), item.Version == 0 ? null : Encoding.UTF8.GetString(item.Value.Span), item.ModRevision);
+        new(
+            Encoding.UTF8.GetString(item.Key.Span),
+            item.Version == 0 ? null : Encoding.UTF8.GetString(item.Value.Span),
+            item.ModRevision
+        );
 
     private void OnCommitted()
     {

@@ -8,8 +8,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Applications;
 
-/// <summary>An application that logs in, and uses etcd's API over gRPC. Each call goes to a random node, and each response is compared with the committed
-/// changes.</summary>
+/// <summary>
+/// An application that logs in, and uses etcd's API over gRPC. Each call goes to a random node, and each response is
+/// compared with the committed changes.
+/// </summary>
 internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
 {
     private const string Prefix = Application.Prefix + "key/";
@@ -17,7 +19,11 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
     private const string ForeignKey = "foreign";
     private const int KeyCount = 4;
 
-    private static readonly RangeRequest AllKeys = new() { Key = Bytes(Prefix), RangeEnd = KeyRange.Prefix(Bytes(Prefix)).End!.Value };
+    private static readonly RangeRequest AllKeys = new()
+    {
+        Key = Bytes(Prefix),
+        RangeEnd = KeyRange.Prefix(Bytes(Prefix)).End!.Value,
+    };
 
     private readonly int _faultsPerMille = app.DrawFaultsPerMille();
     private readonly string _lastKey = $"{Prefix}last-{app.Machine.Name}";
@@ -34,13 +40,22 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
 
     public async Task RunAsync()
     {
-        Keys.Changed += change => SimAssert.That(!change.Key.StartsWith(Prefix) || _committedValues.Add(change.Value!),
-            $"the put {change} takes effect twice");
+        Keys.Changed += change =>
+            SimAssert.That(
+                !change.Key.StartsWith(Prefix) || _committedValues.Add(change.Value!),
+                $"the put {change} takes effect twice"
+            );
         Keys.Committed += CheckPromises;
-        AuthenticateRequest login = new() { Name = Application.User, Password = ServiceClient.PasswordOf(Application.User) };
+        AuthenticateRequest login = new()
+        {
+            Name = Application.User,
+            Password = ServiceClient.PasswordOf(Application.User),
+        };
         while (_token is null)
         {
-            AuthenticateResponse? response = await TryAsync("login", () => Connect().CallAsync(EtcdMethods.Authenticate, login));
+            AuthenticateResponse? response = await TryAsync("login", () =>
+                Connect().CallAsync(EtcdMethods.Authenticate, login)
+            );
             _token = response?.Token;
         }
 
@@ -49,7 +64,8 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
             app.Machine.Start("ranges", () => app.RepeatAsync(maxPauseMs: 200, ReadAsync)),
             app.Machine.Start("trespasses", () => app.RepeatAsync(maxPauseMs: 1_000, TrespassAsync)),
             app.Machine.Start("watch", WatchAsync),
-            app.Machine.Start("leases", () => app.RepeatAsync(maxPauseMs: 300, HoldLeaseAsync)));
+            app.Machine.Start("leases", () => app.RepeatAsync(maxPauseMs: 300, HoldLeaseAsync))
+        );
     }
 
     private static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
@@ -63,7 +79,9 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
         await PutAsync(_lastKey);
     }
 
-    /// <summary>A put has taken effect at the revision of its response. Half of the puts are transactions that compare and swap.</summary>
+    /// <summary>
+    /// A put has taken effect at the revision of its response. Half of the puts are transactions that compare and swap.
+    /// </summary>
     private async Task PutAsync(string key)
     {
         string value = $"{app.Machine.Name}.{_values++}";
@@ -77,21 +95,38 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
             }
 
             long expected = Keys.At(key, Keys.View.Revision)?.Revision ?? 0;
-            Compare unchanged = new() { Key = put.Key, Target = CompareTarget.Mod, ModRevision = expected };
-            TxnResponse swap = await Connect().CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = [unchanged], Success = [new() { RequestPut = put }] });
+            Compare unchanged = new()
+            {
+                Key = put.Key,
+                Target = CompareTarget.Mod,
+                ModRevision = expected,
+            };
+            TxnResponse swap = await Connect()
+                .CallAsync(
+                    EtcdMethods.Txn,
+                    new TxnRequest { Compare = [unchanged], Success = [new() { RequestPut = put }] }
+                );
             long found = Keys.At(key, swap.Header!.Revision - (swap.Succeeded ? 1 : 0))?.Revision ?? 0;
-            SimAssert.That(swap.Succeeded == (found == expected), $"a transaction expects {key} at {expected}, finds {found}, and says {swap.Succeeded}");
+            SimAssert.That(
+                swap.Succeeded == (found == expected),
+                $"a transaction expects {key} at {expected}, finds {found}, and says {swap.Succeeded}"
+            );
             app.Coverage.Hit("comparison failed over gRPC", swap.Succeeded ? 0 : 1);
             return swap.Succeeded ? swap.Header : null;
         });
         if (header is not null)
         {
-            SimAssert.That(Keys.At(key, header.Revision) == new KeyVersion(key, value, header.Revision), $"revision {header.Revision} lacks '{value}'");
+            SimAssert.That(
+                Keys.At(key, header.Revision) == new KeyVersion(key, value, header.Revision),
+                $"revision {header.Revision} lacks '{value}'"
+            );
             Keys.Observe(header.Revision);
         }
     }
 
-    /// <summary>A range is the state of its revision, which is no older than anything that was seen before the call.</summary>
+    /// <summary>
+    /// A range is the state of its revision, which is no older than anything that was seen before the call.
+    /// </summary>
     private async Task ReadAsync()
     {
         long oldest = Keys.Observed;
@@ -100,8 +135,10 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
         {
             long revision = range.Header!.Revision;
             KeyVersion[] found = [.. (range.Kvs ?? []).Select(VersionOf)];
-            SimAssert.That(revision >= oldest && found.SequenceEqual(Keys.AllAt(Prefix, revision)),
-                $"after revision {oldest} was seen, a range of revision {revision} has [{string.Join(", ", found.AsEnumerable())}]");
+            SimAssert.That(
+                revision >= oldest && found.SequenceEqual(Keys.AllAt(Prefix, revision)),
+                $"after revision {oldest} was seen, a range of revision {revision} has [{string.Join(", ", found.AsEnumerable())}]"
+            );
             Keys.Observe(revision);
         }
     }
@@ -118,7 +155,9 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
         {
             try
             {
-                Task call = isPut ? caller.CallAsync(EtcdMethods.Put, new() { Key = key }) : caller.CallAsync(EtcdMethods.Range, new() { Key = key });
+                Task call = isPut
+                    ? caller.CallAsync(EtcdMethods.Put, new() { Key = key })
+                    : caller.CallAsync(EtcdMethods.Range, new() { Key = key });
                 await call;
             }
             catch (RpcException refused) when (refused.StatusCode == refusal)
@@ -127,25 +166,39 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
                 return null;
             }
 
-            throw new SimulationFailureException($"{app.Machine.Name} may use {Encoding.UTF8.GetString(key)} {(isAnonymous ? "without" : "with")} its token");
+            throw new SimulationFailureException(
+                $"{app.Machine.Name} may use {Encoding.UTF8.GetString(key)} {(isAnonymous ? "without" : "with")} its token"
+            );
         });
     }
 
-    /// <summary>A watch reports every change once and in order, also when it continues on another node, until it sees the application's last put.</summary>
+    /// <summary>
+    /// A watch reports every change once and in order, also when it continues on another node, until it sees the
+    /// application's last put.
+    /// </summary>
     private async Task WatchAsync()
     {
         long position = Keys.View.Revision;
         bool hasSeenLast = false;
         for (int streams = 0; !hasSeenLast; streams++)
         {
-            WatchCreateRequest create = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd, StartRevision = position + 1 };
-            using GrpcStream<WatchRequest, WatchResponse> stream = Connect().Open(EtcdMethods.Watch, new() { CreateRequest = create });
+            WatchCreateRequest create = new()
+            {
+                Key = AllKeys.Key,
+                RangeEnd = AllKeys.RangeEnd,
+                StartRevision = position + 1,
+            };
+            using GrpcStream<WatchRequest, WatchResponse> stream = Connect()
+                .Open(EtcdMethods.Watch, new() { CreateRequest = create });
             while (!hasSeenLast && await TryAsync("watch", stream.ReadAsync, mustSucceed: false) is { } response)
             {
                 if (response.Canceled)
                 {
-                    SimAssert.That(response.CompactRevision > position && response.CompactRevision <= Keys.View.CompactedRevision + 1,
-                        $"a watch after revision {position} is cancelled: '{response.CancelReason}', compacted up to {response.CompactRevision}");
+                    SimAssert.That(
+                        response.CompactRevision > position
+                            && response.CompactRevision <= Keys.View.CompactedRevision + 1,
+                        $"a watch after revision {position} is cancelled: '{response.CancelReason}', compacted up to {response.CompactRevision}"
+                    );
                     position = response.CompactRevision;
                     hasSeenLast = Keys.At(_lastKey, position) is not null;
                     break;
@@ -154,8 +207,10 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
                 if (response.Events is [.., { Kv.ModRevision: var newest }])
                 {
                     KeyVersion[] reported = [.. response.Events.Select(change => VersionOf(change.Kv!))];
-                    SimAssert.That(newest > position && reported.SequenceEqual(Keys.Changes(Prefix, position, newest)),
-                        $"after revision {position}, a watch of {app.Machine.Name} reports [{string.Join(", ", reported.AsEnumerable())}]");
+                    SimAssert.That(
+                        newest > position && reported.SequenceEqual(Keys.Changes(Prefix, position, newest)),
+                        $"after revision {position}, a watch of {app.Machine.Name} reports [{string.Join(", ", reported.AsEnumerable())}]"
+                    );
                     app.Coverage.Hit("watch continued on another gRPC stream", streams > 0 ? 1 : 0);
                     position = newest;
                     hasSeenLast = Keys.At(_lastKey, position) is not null;
@@ -164,11 +219,16 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
         }
     }
 
-    /// <summary>Grants a lease, and waits for a lock while a stream keeps the lease alive. Then it revokes or abandons the lease.</summary>
+    /// <summary>
+    /// Grants a lease, and waits for a lock while a stream keeps the lease alive. Then it revokes or abandons the
+    /// lease.
+    /// </summary>
     private async Task HoldLeaseAsync()
     {
         long sentMs = NowMs;
-        LeaseGrantResponse? lease = await TryAsync("grant", () => Connect().CallAsync(EtcdMethods.LeaseGrant, new() { Ttl = app.Random.Between(2, 4) }));
+        LeaseGrantResponse? lease = await TryAsync("grant", () =>
+            Connect().CallAsync(EtcdMethods.LeaseGrant, new() { Ttl = app.Random.Between(2, 4) })
+        );
         if (lease is null)
         {
             return;
@@ -179,7 +239,11 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
         if (!app.Random.OneIn(4))
         {
             _promises.Remove(lease.Id);
-            await TryAsync("revoke", () => Connect().CallAsync(EtcdMethods.LeaseRevoke, new() { Id = lease.Id }), lease.Id);
+            await TryAsync(
+                "revoke",
+                () => Connect().CallAsync(EtcdMethods.LeaseRevoke, new() { Id = lease.Id }),
+                lease.Id
+            );
         }
     }
 
@@ -187,8 +251,13 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
     {
         long sentMs = NowMs;
         LeaseKeepAliveRequest renewal = new() { Id = id };
-        using GrpcStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream = Connect().Open(EtcdMethods.LeaseKeepAlive, renewal);
-        for (long left = app.Random.Between(1, 5); left > 0 && await TryAsync("renewal", stream.ReadAsync, mustSucceed: false) is { } renewed; left--)
+        using GrpcStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream = Connect()
+            .Open(EtcdMethods.LeaseKeepAlive, renewal);
+        for (
+            long left = app.Random.Between(1, 5);
+            left > 0 && await TryAsync("renewal", stream.ReadAsync, mustSucceed: false) is { } renewed;
+            left--
+        )
         {
             if (renewed.Ttl == 0)
             {
@@ -209,8 +278,15 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
     {
         LockRequest request = new() { Name = Bytes(LockName), Lease = lease };
         bool mustWait = Keys.AllAt(LockName, Keys.View.Revision).Any();
-        LockResponse? granted = await TryAsync("lock", () => Connect().CallAsync(EtcdMethods.Lock, request), lease, mustSucceed: false);
-        KeyVersion? own = granted is null ? null : Keys.At(Encoding.UTF8.GetString(granted.Key.Span), Keys.View.Revision);
+        LockResponse? granted = await TryAsync(
+            "lock",
+            () => Connect().CallAsync(EtcdMethods.Lock, request),
+            lease,
+            mustSucceed: false
+        );
+        KeyVersion? own = granted is null
+            ? null
+            : Keys.At(Encoding.UTF8.GetString(granted.Key.Span), Keys.View.Revision);
         if (own is not null)
         {
             KeyVersion oldest = Keys.AllAt(LockName, Keys.View.Revision).MinBy(claim => claim.Revision)!;
@@ -225,7 +301,10 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
     {
         foreach ((long id, long untilMs) in _promises.Where(promise => !IsAlive(promise.Key)).ToArray())
         {
-            SimAssert.That(NowMs >= untilMs - LeaseInvariants.ToleranceMs, $"lease {id} ends {untilMs - NowMs} ms sooner than its holder was told");
+            SimAssert.That(
+                NowMs >= untilMs - LeaseInvariants.ToleranceMs,
+                $"lease {id} ends {untilMs - NowMs} ms sooner than its holder was told"
+            );
             app.Coverage.Hit("lease of a gRPC client expired");
             _promises.Remove(id);
         }
@@ -236,7 +315,12 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
     private GrpcCaller Connect(string? token)
     {
         // A learner refuses most calls, as in etcd.
-        Uri[] voters = [.. app.Machine.World.Invariants.CommittedConfiguration.Configuration.Voters.Select(voter => SimulatedServers.AddressOf(voter.Name))];
+        Uri[] voters =
+        [
+            .. app.Machine.World.Invariants.CommittedConfiguration.Configuration.Voters.Select(voter =>
+                SimulatedServers.AddressOf(voter.Name)
+            ),
+        ];
         return new GrpcCaller(app.Machine, servers, voters[app.Random.Below(voters.Length)], _faultsPerMille)
         {
             Token = token,
@@ -245,7 +329,9 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
         };
     }
 
-    /// <summary>Makes a call. During the faults it may fail, but only with a status that a client would retry.</summary>
+    /// <summary>
+    /// Makes a call. During the faults it may fail, but only with a status that a client would retry.
+    /// </summary>
     /// <param name="lease">The call may also fail if this lease has ended.</param>
     /// <param name="mustSucceed">False for a call that may outlast its timeout even without faults.</param>
     /// <returns>Null if the call has failed.</returns>
@@ -261,10 +347,14 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
         }
         catch (RpcException failure)
         {
-            app.Machine.World.Trace.Print($"{app.Machine.Name}: {what} fails with {failure.StatusCode}: {failure.Status.Detail}");
+            app.Machine.World.Trace.Print(
+                $"{app.Machine.Name}: {what} fails with {failure.StatusCode}: {failure.Status.Detail}"
+            );
             bool isTransient = failure.StatusCode is StatusCode.Unavailable or StatusCode.ResourceExhausted;
-            SimAssert.That((mayFail && isTransient) || (lease is { } id && !IsAlive(id)),
-                $"{what} of {app.Machine.Name} fails {(mayFail ? "without a cause" : "after the faults")} with {failure.StatusCode}: {failure.Status.Detail}");
+            SimAssert.That(
+                (mayFail && isTransient) || (lease is { } id && !IsAlive(id)),
+                $"{what} of {app.Machine.Name} fails {(mayFail ? "without a cause" : "after the faults")} with {failure.StatusCode}: {failure.Status.Detail}"
+            );
             await app.Machine.DelayAsync(app.Random.Between(1, 100));
             return default;
         }

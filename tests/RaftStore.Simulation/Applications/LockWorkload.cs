@@ -27,21 +27,30 @@ internal sealed class LockWorkload
         };
     }
 
-    public static bool HasClaims(CommittedKeys keys) => keys.View.Locks.Holder(Encoding.UTF8.GetBytes(Name)) is not null;
+    public static bool HasClaims(CommittedKeys keys) =>
+        keys.View.Locks.Holder(Encoding.UTF8.GetBytes(Name)) is not null;
 
     /// <summary>Short enough to expire during a fault.</summary>
-    public static LockOptions DrawOptions(RandomStream random) => new() { Ttl = TimeSpan.FromMilliseconds(random.Between(1_000, 3_000)) };
+    public static LockOptions DrawOptions(RandomStream random) =>
+        new() { Ttl = TimeSpan.FromMilliseconds(random.Between(1_000, 3_000)) };
 
     public Task RunAsync() => _app.RepeatAsync(maxPauseMs: 300, async () =>
-    {
-        TimeSpan wait = _app.Random.OneIn(4) ? TimeSpan.Zero : TimeSpan.FromMilliseconds(_app.Random.Between(1, 5_000));
-        wait = _app.IsCalm ? Timeout.InfiniteTimeSpan : wait;
-        LockOptions options = DrawOptions(_app.Random);
-        if (await _app.CallAsync("lock", caller => _app.Client.Locks.TryAcquireAsync(Name, wait, options, caller)) is { Value: { } handle })
         {
-            await HoldAsync(handle);
-        }
-    });
+            TimeSpan wait = _app.Random.OneIn(4)
+                ? TimeSpan.Zero
+                : TimeSpan.FromMilliseconds(_app.Random.Between(1, 5_000));
+            wait = _app.IsCalm ? Timeout.InfiniteTimeSpan : wait;
+            LockOptions options = DrawOptions(_app.Random);
+            if (
+                await _app.CallAsync("lock", caller =>
+                    _app.Client.Locks.TryAcquireAsync(Name, wait, options, caller)
+                ) is
+                { Value: { } handle }
+            )
+            {
+                await HoldAsync(handle);
+            }
+        });
 
     private async Task HoldAsync(ILockHandle handle)
     {
@@ -63,7 +72,10 @@ internal sealed class LockWorkload
             await _writer.PutAsync(FencedKey, new PutOptions { Fence = handle.Fence });
         }
 
-        SimAssert.That(!isCalm || !lost.IsCancellationRequested, $"{_app.Machine.Name} loses its lock after the faults");
+        SimAssert.That(
+            !isCalm || !lost.IsCancellationRequested,
+            $"{_app.Machine.Name} loses its lock after the faults"
+        );
         _app.Coverage.Hit("lock lost", lost.IsCancellationRequested ? 1 : 0);
         await handle.DisposeAsync();
         if (_app.Random.OneIn(2))
@@ -72,17 +84,27 @@ internal sealed class LockWorkload
         }
     }
 
-    /// <summary>Lost is cancelled before the cluster ends a claim, so before anybody else can get the lock. That includes a release.</summary>
+    /// <summary>
+    /// Lost is cancelled before the cluster ends a claim, so before anybody else can get the lock. That includes a
+    /// release.
+    /// </summary>
     private void CheckHolder()
     {
         if (_held is { Lost.IsCancellationRequested: false, Token: var token } && !_app.Machine.IsPaused)
         {
-            SimAssert.That(token == _committedToken, $"{_app.Machine.Name} believes that it holds token {token}, but the lock has token {_committedToken}");
+            SimAssert.That(
+                token == _committedToken,
+                $"{_app.Machine.Name} believes that it holds token {token}, but the lock has token {_committedToken}"
+            );
         }
     }
 
-    /// <summary>A fenced write takes effect only while its token holds the lock. The token is the end of the value.</summary>
-    private void OnChanged(KeyVersion change) => SimAssert.That(
-        change.Key != FencedKey || change.Value!.EndsWith($" {_committedToken}"),
-        $"the fenced write '{change.Value}' takes effect while the lock has token {_committedToken}");
+    /// <summary>
+    /// A fenced write takes effect only while its token holds the lock. The token is the end of the value.
+    /// </summary>
+    private void OnChanged(KeyVersion change) =>
+        SimAssert.That(
+            change.Key != FencedKey || change.Value!.EndsWith($" {_committedToken}"),
+            $"the fenced write '{change.Value}' takes effect while the lock has token {_committedToken}"
+        );
 }

@@ -8,7 +8,8 @@ namespace RaftStore.Simulation.Applications;
 /// <summary>Writes a program's log to the trace. An error in the log fails the run.</summary>
 internal sealed class TraceLogger(SimulatedWorld world, string program) : ILoggerFactory, ILogger
 {
-    // The gRPC library logs every message, and every failed call as an error. The server reports the unexpected ones itself.
+    // The gRPC library logs every message, and every failed call as an error. The server reports the unexpected ones
+    // itself.
     public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("Grpc.") ? NullLogger.Instance : this;
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
@@ -18,7 +19,13 @@ internal sealed class TraceLogger(SimulatedWorld world, string program) : ILogge
 
     public bool IsEnabled(LogLevel logLevel) => true;
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         string line = $"{program}: {formatter(state, exception)}";
         world.Trace.Print(line);

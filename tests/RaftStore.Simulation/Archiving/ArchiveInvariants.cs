@@ -6,25 +6,38 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Archiving;
 
-/// <summary>Restores from the bucket with the product's code, and compares each result with the model. A restore is exact or refuses, and what a node reports
-/// as archived can be restored.</summary>
+/// <summary>
+/// Restores from the bucket with the product's code, and compares each result with the model. A restore is exact or
+/// refuses, and what a node reports as archived can be restored.
+/// </summary>
 internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bucket, ArchiveModel model) : IDisposable
 {
-    /// <summary>How wrong a change's time may be although all clocks are right. A leader ignores a drift of 100 ms.</summary>
+    /// <summary>
+    /// How wrong a change's time may be although all clocks are right. A leader ignores a drift of 100 ms.
+    /// </summary>
     private const int ToleranceMs = 150;
 
     private readonly RandomStream _random = new(world.Seed, "restores");
-    private readonly BackupArchive _archive = new(new BucketClient(world, bucket, "a restore", thread: null), "the bucket", keyFile: null);
+    private readonly BackupArchive _archive = new(
+        new BucketClient(world, bucket, "a restore", thread: null),
+        "the bucket",
+        keyFile: null
+    );
 
     // The highest revision that any node has reported as archived.
     private long _reported;
 
     /// <summary>True if neither the manifest nor a listing need show that a file is missing.</summary>
-    private bool MayLackEvidence => (bucket.HasLostManifest || bucket.Find($"{world.Cluster}/manifest") is null)
+    private bool MayLackEvidence =>
+        (bucket.HasLostManifest || bucket.Find($"{world.Cluster}/manifest") is null)
         && (bucket.HasLostObjects || bucket.Faults.HasIncompleteListings);
 
-    /// <summary>True if the archive can tell which clocks were wrong: it must hold a later revision with a right time.</summary>
-    private bool AreTimesKnown => model.WrongClockRevision == 0 || (model.WrongClockRevision < _reported && !bucket.HasLostObjects && !MayLackEvidence);
+    /// <summary>
+    /// True if the archive can tell which clocks were wrong: it must hold a later revision with a right time.
+    /// </summary>
+    private bool AreTimesKnown =>
+        model.WrongClockRevision == 0
+        || (model.WrongClockRevision < _reported && !bucket.HasLostObjects && !MayLackEvidence);
 
     public void NoteReported(long revision) => _reported = Math.Max(_reported, revision);
 
@@ -37,15 +50,33 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
         Restore(catalog, new RestorePoint());
 
         // Half of the revisions are ones after which users changed.
-        long[] revisions = [.. model.States.CountBy(state => state.Content.Revision).Where(count => count.Value > 1).Select(count => count.Key)];
+        long[] revisions =
+        [
+            .. model
+                .States.CountBy(state => state.Content.Revision)
+                .Where(count => count.Value > 1)
+                .Select(count => count.Key),
+        ];
         bool isAny = revisions.Length == 0 || _random.OneIn(2);
-        Restore(catalog, new RestorePoint(isAny ? _random.Between(1, model.Newest.Revision + 1) : revisions[_random.Below(revisions.Length)]));
+        Restore(
+            catalog,
+            new RestorePoint(
+                isAny ? _random.Between(1, model.Newest.Revision + 1) : revisions[_random.Below(revisions.Length)]
+            )
+        );
         Restore(catalog, At(_random.Between(0, world.Events.NowMs)));
-        if (reported > 0 && !bucket.HasLostObjects && !MayLackEvidence && Restore(catalog, new RestorePoint(reported) { KeysOnly = true }).Refusal is { } why)
+        if (
+            reported > 0
+            && !bucket.HasLostObjects
+            && !MayLackEvidence
+            && Restore(catalog, new RestorePoint(reported) { KeysOnly = true }).Refusal is { } why
+        )
         {
             // The node may not know yet that another has taken a backup, and has pruned that revision.
-            SimAssert.That(Restore(catalog, new RestorePoint { AllowsInexact = true }).Content?.Revision > reported,
-                $"a node reports revision {reported} as archived, and the bucket has lost nothing, but: {why}");
+            SimAssert.That(
+                Restore(catalog, new RestorePoint { AllowsInexact = true }).Content?.Revision > reported,
+                $"a node reports revision {reported} as archived, and the bucket has lost nothing, but: {why}"
+            );
         }
     }
 
@@ -53,11 +84,18 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
     public void Require(RestorePoint point)
     {
         string? refusal = Restore(_archive.List(world.Cluster), point).Refusal;
-        SimAssert.That(refusal is null, $"long after the last fault, a restore of {Describe(point)} is refused: {refusal}");
+        SimAssert.That(
+            refusal is null,
+            $"long after the last fault, a restore of {Describe(point)} is refused: {refusal}"
+        );
     }
 
     /// <summary>The revisions that the archive offers, as text.</summary>
-    public string Ranges() => string.Join(", ", _archive.List(world.Cluster).Ranges().Select(range => (range.FirstRevision, range.LastRevision)));
+    public string Ranges() =>
+        string.Join(
+            ", ",
+            _archive.List(world.Cluster).Ranges().Select(range => (range.FirstRevision, range.LastRevision))
+        );
 
     /// <summary>Restores the newest state, and enough offered revisions to need every backup and all changes.</summary>
     /// <returns>What is refused or outdated; null if nothing is.</returns>
@@ -65,25 +103,45 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
     {
         BackupCatalog catalog = _archive.List(world.Cluster);
         (StoreContent? newest, string? refusal) = Restore(catalog, new RestorePoint());
-        IEnumerable<long> revisions = catalog.Ranges().SelectMany(range => catalog.Backups.Select(backup => backup.Revision - 1)
-            .Append(range.FirstRevision).Append(range.LastRevision).Where(revision => revision >= range.FirstRevision && revision <= range.LastRevision));
-        return refusal ?? (newest != model.Newest ? $"a restore gives {newest}, but the cluster has {model.Newest}"
-            : revisions.Distinct().Select(revision => Restore(catalog, new RestorePoint(revision) { KeysOnly = true }).Refusal)
-                .FirstOrDefault(why => why is not null));
+        IEnumerable<long> revisions = catalog
+            .Ranges()
+            .SelectMany(range =>
+                catalog
+                    .Backups.Select(backup => backup.Revision - 1)
+                    .Append(range.FirstRevision)
+                    .Append(range.LastRevision)
+                    .Where(revision => revision >= range.FirstRevision && revision <= range.LastRevision)
+            );
+        return refusal
+            ?? (
+                newest != model.Newest
+                    ? $"a restore gives {newest}, but the cluster has {model.Newest}"
+                    : revisions
+                        .Distinct()
+                        .Select(revision => Restore(catalog, new RestorePoint(revision) { KeysOnly = true }).Refusal)
+                        .FirstOrDefault(why => why is not null)
+            );
     }
 
     /// <summary>The restore point for a virtual time, by a clock that is right.</summary>
     public RestorePoint At(long timeMs) =>
-        new(Time: world.TimeOfDay.UtcDateTime.AddMilliseconds(timeMs - world.Events.NowMs)) { Now = world.TimeOfDay.UtcDateTime };
+        new(Time: world.TimeOfDay.UtcDateTime.AddMilliseconds(timeMs - world.Events.NowMs))
+        {
+            Now = world.TimeOfDay.UtcDateTime,
+        };
 
     public void Dispose() => _archive.Dispose();
 
-    private static bool Warns(RestoredStore restored, string text) => restored.Warnings.Any(warning => warning.Contains(text));
+    private static bool Warns(RestoredStore restored, string text) =>
+        restored.Warnings.Any(warning => warning.Contains(text));
 
-    private long VirtualMsOf(DateTime time) => world.Events.NowMs - (long)(world.TimeOfDay.UtcDateTime - time).TotalMilliseconds;
+    private long VirtualMsOf(DateTime time) =>
+        world.Events.NowMs - (long)(world.TimeOfDay.UtcDateTime - time).TotalMilliseconds;
 
-    private string Describe(RestorePoint point) => point.Time is { } time ? $"the state at {VirtualMsOf(time)} ms"
-        : point.Revision == long.MaxValue ? "the newest state" : $"revision {point.Revision}";
+    private string Describe(RestorePoint point) =>
+        point.Time is { } time ? $"the state at {VirtualMsOf(time)} ms"
+        : point.Revision == long.MaxValue ? "the newest state"
+        : $"revision {point.Revision}";
 
     private (StoreContent? Content, string? Refusal) Restore(BackupCatalog catalog, RestorePoint point)
     {
@@ -95,7 +153,9 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
         catch (BackupException refusal)
         {
             world.Trace.Note((long)refusal.Error);
-            world.Coverage.Hit(refusal.Error == BackupError.InDoubt ? "restore refused as in doubt" : "restore refused");
+            world.Coverage.Hit(
+                refusal.Error == BackupError.InDoubt ? "restore refused as in doubt" : "restore refused"
+            );
             return (null, refusal.Message);
         }
 
@@ -105,13 +165,22 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
         if (!IsRight(point, content, restored))
         {
             PastState? same = model.States.FirstOrDefault(state => state.Content == content);
-            throw new SimulationFailureException($"a restore of {Describe(point)} gives {content}, which "
-                + (same is null ? "the cluster never had" : $"the cluster got at {same.CommittedMs} ms")
-                + $". Revision {_reported} was reported as archived. Warnings: [{string.Join("; ", restored.Warnings)}]");
+            throw new SimulationFailureException(
+                $"a restore of {Describe(point)} gives {content}, which "
+                    + (same is null ? "the cluster never had" : $"the cluster got at {same.CommittedMs} ms")
+                    + $". Revision {_reported} was reported as archived. Warnings: [{string.Join("; ", restored.Warnings)}]"
+            );
         }
 
-        world.Coverage.Hit(point.Time is not null ? "time restored" : point.Revision == long.MaxValue ? "newest state restored" : "revision restored");
-        world.Coverage.Hit("time restored after a wrong clock", point.Time is not null && model.WrongClockRevision > 0 && AreTimesKnown ? 1 : 0);
+        world.Coverage.Hit(
+            point.Time is not null ? "time restored"
+            : point.Revision == long.MaxValue ? "newest state restored"
+            : "revision restored"
+        );
+        world.Coverage.Hit(
+            "time restored after a wrong clock",
+            point.Time is not null && model.WrongClockRevision > 0 && AreTimesKnown ? 1 : 0
+        );
         return (content, null);
     }
 
@@ -125,17 +194,33 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
             // A revision that changes no key has no time, so the restored revision may be too low.
             long timeMs = VirtualMsOf(time);
             bool isAtEnd = Warns(restored, "the archive ends");
-            return states.Where((state, i) => !AreTimesKnown || (state.ProposedMs <= timeMs + ToleranceMs
-                    && ((isAtEnd && IsComplete(state.Content)) || i == states.Count - 1 || states[i + 1].CommittedMs >= timeMs - ToleranceMs)))
+            return states
+                .Where(
+                    (state, i) =>
+                        !AreTimesKnown
+                        || (
+                            state.ProposedMs <= timeMs + ToleranceMs
+                            && (
+                                (isAtEnd && IsComplete(state.Content))
+                                || i == states.Count - 1
+                                || states[i + 1].CommittedMs >= timeMs - ToleranceMs
+                            )
+                        )
+                )
                 .Any(state => state.Content == content with { Revision = state.Content.Revision });
         }
 
-        // Users that changed later have the same revision, so the first state of a revision is the one that its write left.
+        // Users that changed later have the same revision, so the first state of a revision is the one that its write
+        // left.
         StoreContent? written = states.FirstOrDefault(state => state.Content.Revision == content.Revision)?.Content;
         bool hasExisted = states.Any(state => state.Content == content);
         return point.AllowsInexact ? written?.Keys == content.Keys
             : point.Revision == long.MaxValue ? hasExisted && IsComplete(content)
             : content.Revision == point.Revision
-                && (point.KeysOnly ? written?.Keys == content.Keys : written == content || (hasExisted && Warns(restored, "users and settings")));
+                && (
+                    point.KeysOnly
+                        ? written?.Keys == content.Keys
+                        : written == content || (hasExisted && Warns(restored, "users and settings"))
+                );
     }
 }

@@ -11,26 +11,35 @@ namespace RaftStore.Simulation.Archiving;
 internal sealed record StoreContent(long Revision, string Keys, string Users)
 {
     public StoreContent(long revision, IEnumerable<KvItem> keys, IEnumerable<(string Name, string Secret)> users)
-        : this(revision, string.Join(' ', keys.Select(Describe)), string.Join(' ', users.Select(user => $"{user.Name}:{user.Secret}")))
-    {
-    }
+        : this(
+            revision,
+            string.Join(' ', keys.Select(Describe)),
+            string.Join(' ', users.Select(user => $"{user.Name}:{user.Secret}"))
+        ) { }
 
     public static StoreContent Of(KvView view)
     {
         using KvReader reader = view.OpenReader();
-        return new(view.Revision, reader.Read(new RangeQuery(KeyRange.From(default))).Items(),
-            view.Table<AuthView>().Accounts.Select(account => (account.Name, account.Secret)));
+        return new(
+            view.Revision,
+            reader.Read(new RangeQuery(KeyRange.From(default))).Items(),
+            view.Table<AuthView>().Accounts.Select(account => (account.Name, account.Secret))
+        );
     }
 
     private static string Describe(KvItem item) =>
         $"{Encoding.ASCII.GetString(item.Key.Span)}={Crc32C.Compute(item.Value.Span):x8}/{item.CreateRevision}/{item.ModRevision}/{item.Version}/{item.Lease}";
 }
 
-/// <summary>A state that the cluster had, with the true times of the entry that led to it, in virtual milliseconds.</summary>
+/// <summary>
+/// A state that the cluster had, with the true times of the entry that led to it, in virtual milliseconds.
+/// </summary>
 internal sealed record PastState(StoreContent Content, long ProposedMs, long CommittedMs);
 
-/// <summary>Every state that the cluster has had. The model applies the committed log to a <see cref="ModelStore"/> and to a list of users, and takes its times
-/// from the simulator. It knows nothing of files or of the cluster's clocks.</summary>
+/// <summary>
+/// Every state that the cluster has had. The model applies the committed log to a <see cref="ModelStore"/> and to a
+/// list of users, and takes its times from the simulator. It knows nothing of files or of the cluster's clocks.
+/// </summary>
 internal sealed class ArchiveModel(SimulatedWorld world)
 {
     private readonly ModelStore _store = new(new());
@@ -46,24 +55,49 @@ internal sealed class ArchiveModel(SimulatedWorld world)
 
     public StoreContent Newest => _states[^1].Content;
 
-    /// <summary>The revision after the last entry of a leader whose time of day was wrong; 0 if there is no such entry.</summary>
+    /// <summary>
+    /// The revision after the last entry of a leader whose time of day was wrong; 0 if there is no such entry.
+    /// </summary>
     public long WrongClockRevision { get; private set; }
 
-    /// <summary>Makes a command that sets a user's secret, or deletes the user if <paramref name="secret"/> is null.</summary>
+    /// <summary>
+    /// Makes a command that sets a user's secret, or deletes the user if <paramref name="secret"/> is null.
+    /// </summary>
     public ReadOnlyMemory<byte> ChangeUser(string name, string? secret)
     {
-        AuthRecord[] user = [new AuthAccount(name, IsToken: false, Number: _usersRevision + 2, secret ?? "", SecretRevision: 0, ExpiresMs: 0, Roles: [])];
-        AuthChange change = new(_usersRevision, IsEnabled: false) { Puts = secret is null ? [] : user, Removals = secret is null ? user : [] };
+        AuthRecord[] user =
+        [
+            new AuthAccount(
+                name,
+                IsToken: false,
+                Number: _usersRevision + 2,
+                secret ?? "",
+                SecretRevision: 0,
+                ExpiresMs: 0,
+                Roles: []
+            ),
+        ];
+        AuthChange change = new(_usersRevision, IsEnabled: false)
+        {
+            Puts = secret is null ? [] : user,
+            Removals = secret is null ? user : [],
+        };
         ReadOnlyMemory<byte> command = change.Encode();
         _userChanges[Convert.ToBase64String(command.Span)] = (_usersRevision, name, secret);
         return command;
     }
 
-    /// <summary>Called after each iteration of an event loop, before its commits. A leader is the first to have an entry.</summary>
+    /// <summary>
+    /// Called after each iteration of an event loop, before its commits. A leader is the first to have an entry.
+    /// </summary>
     public void Observe(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        for (int place = core.Log.Count - 1; place >= 0 && core.Log[place] is var batch && batch.FirstIndex > _index; place--)
+        for (
+            int place = core.Log.Count - 1;
+            place >= 0 && core.Log[place] is var batch && batch.FirstIndex > _index;
+            place--
+        )
         {
             _proposals.TryAdd(batch.Last, (world.Events.NowMs, machine.TimeOfDayOffsetMs != 0));
         }
@@ -78,7 +112,11 @@ internal sealed class ArchiveModel(SimulatedWorld world)
             if (entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty)
             {
                 Apply(entry, batch.ClusterTimeMs);
-                StoreContent content = new(_store.Keys.Revision, _store.Keys.Live, _users.Select(user => (user.Key, user.Value)));
+                StoreContent content = new(
+                    _store.Keys.Revision,
+                    _store.Keys.Live,
+                    _users.Select(user => (user.Key, user.Value))
+                );
                 if (content != Newest)
                 {
                     _states.Add(new PastState(content, proposedMs, world.Events.NowMs));
@@ -91,7 +129,12 @@ internal sealed class ArchiveModel(SimulatedWorld world)
 
     private void Apply(Entry entry, long clusterTimeMs)
     {
-        if (_userChanges.TryGetValue(Convert.ToBase64String(entry.Payload), out (long Revision, string Name, string? Secret) change))
+        if (
+            _userChanges.TryGetValue(
+                Convert.ToBase64String(entry.Payload),
+                out (long Revision, string Name, string? Secret) change
+            )
+        )
         {
             if (change.Revision == _usersRevision)
             {
@@ -103,8 +146,11 @@ internal sealed class ArchiveModel(SimulatedWorld world)
                 }
             }
         }
-        else if (!CommandLayout.TryRead(entry.Payload, out CompactCommand _) && !CommandLayout.TryRead(entry.Payload, out SetClockCommand _)
-            && !CommandLayout.TryRead(entry.Payload, out SettingsCommand _))
+        else if (
+            !CommandLayout.TryRead(entry.Payload, out CompactCommand _)
+            && !CommandLayout.TryRead(entry.Payload, out SetClockCommand _)
+            && !CommandLayout.TryRead(entry.Payload, out SettingsCommand _)
+        )
         {
             _store.Apply(entry.Id.Index, clusterTimeMs, entry.Payload);
         }

@@ -15,7 +15,13 @@ internal sealed class BackupProcess : ILoggerFactory, ILogger
         _world = world;
         Id = host.Id;
         Thread = new SimulatedThread(host.MachineClock);
-        Scheduler = new BackupScheduler(host, settings, this, Thread, new BucketClient(world, world.Bucket!, $"{Id}", Thread));
+        Scheduler = new BackupScheduler(
+            host,
+            settings,
+            this,
+            Thread,
+            new BucketClient(world, world.Bucket!, $"{Id}", Thread)
+        );
     }
 
     public NodeId Id { get; }
@@ -30,10 +36,19 @@ internal sealed class BackupProcess : ILoggerFactory, ILogger
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException("The trace is the only log.");
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         _world.Trace.Print($"{Id}: {formatter(state, exception)}");
-        _world.Coverage.Hit("changes compacted before they were archived", eventId.Name == nameof(BackupLog.Gap) ? 1 : 0);
+        _world.Coverage.Hit(
+            "changes compacted before they were archived",
+            eventId.Name == nameof(BackupLog.Gap) ? 1 : 0
+        );
     }
 
     public bool IsEnabled(LogLevel logLevel) => !Thread.HasEnded;

@@ -9,7 +9,8 @@ namespace RaftStore.Simulation.Archiving;
 /// <summary>One program's access to the bucket.</summary>
 /// <param name="name">The program's name in the trace.</param>
 /// <param name="thread">The thread of a node. Null for a restore, whose requests neither fail nor take time.</param>
-internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket, string name, SimulatedThread? thread) : BackupTarget
+internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket, string name, SimulatedThread? thread)
+    : BackupTarget
 {
     private const long MaxLatencyMs = 40;
     private const long MaxStallMs = 8_000;
@@ -25,7 +26,8 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
     {
         Request(isChange: false);
         string prefix = folder + "/";
-        return bucket.List(path => path.StartsWith(prefix) && IsBetween(path[prefix.Length..], after, before))
+        return bucket
+            .List(path => path.StartsWith(prefix) && IsBetween(path[prefix.Length..], after, before))
             .Select(found => (found.Path[prefix.Length..], found.Bytes));
     }
 
@@ -53,14 +55,19 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
         {
             world.Coverage.Hit("upload completed after its timeout");
             world.Events.After(1000 * _random.Between(1, MaxStallMs), Complete);
-            throw new BackupException(BackupError.Unavailable, "the upload timed out", new OperationCanceledException());
+            throw new BackupException(
+                BackupError.Unavailable,
+                "the upload timed out",
+                new OperationCanceledException()
+            );
         }
 
         FailIf(fails, $"the upload of {path} failed");
 
         void Complete()
         {
-            bucket.HasLostManifest |= SimulatedBucket.IsManifest(path) && bucket.Find(path) is { } current && current != seen;
+            bucket.HasLostManifest |=
+                SimulatedBucket.IsManifest(path) && bucket.Find(path) is { } current && current != seen;
             bucket.Store(path, bytes);
             world.Trace.Print($"{name} has uploaded {path}");
         }
@@ -96,7 +103,8 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
         }
     }
 
-    private long DrawLatencyMs() => _random.Between(1, _random.PerMille(bucket.Faults.StallPerMille) ? MaxStallMs : MaxLatencyMs);
+    private long DrawLatencyMs() =>
+        _random.Between(1, _random.PerMille(bucket.Faults.StallPerMille) ? MaxStallMs : MaxLatencyMs);
 
     private void Request(bool isChange)
     {
@@ -123,7 +131,8 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
 
         public int Read(long offsetBytes, Span<byte> target)
         {
-            int start = (int)Math.Min(offsetBytes, bytes.Length), count = Math.Min(target.Length, bytes.Length - start);
+            int start = (int)Math.Min(offsetBytes, bytes.Length),
+                count = Math.Min(target.Length, bytes.Length - start);
             bytes.AsSpan(start, count).CopyTo(target);
             return count;
         }

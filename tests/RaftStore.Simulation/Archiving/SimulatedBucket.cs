@@ -4,12 +4,22 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Archiving;
 
 /// <summary>How a bucket fails. Each rate is in parts per thousand.</summary>
-/// <param name="ErrorPerMille">Requests that fail. A failed write or deletion may have taken effect, and a write may do so later.</param>
+/// <param name="ErrorPerMille">
+/// Requests that fail. A failed write or deletion may have taken effect, and a write may do so later.
+/// </param>
 /// <param name="StallPerMille">Requests that take seconds.</param>
-/// <param name="KeepsPartialUploads">Whether the beginning of an upload is visible, and stays if the upload fails.</param>
+/// <param name="KeepsPartialUploads">
+/// Whether the beginning of an upload is visible, and stays if the upload fails.
+/// </param>
 /// <param name="HiddenPerMille">Objects that no listing shows.</param>
 /// <param name="ShortListingPerMille">Listings that end early, without an error.</param>
-internal sealed record BucketFaults(int ErrorPerMille, int StallPerMille, bool KeepsPartialUploads, int HiddenPerMille, int ShortListingPerMille)
+internal sealed record BucketFaults(
+    int ErrorPerMille,
+    int StallPerMille,
+    bool KeepsPartialUploads,
+    int HiddenPerMille,
+    int ShortListingPerMille
+)
 {
     public bool HasIncompleteListings => HiddenPerMille + ShortListingPerMille > 0;
 
@@ -21,7 +31,9 @@ internal sealed record BucketFaults(int ErrorPerMille, int StallPerMille, bool K
     }
 }
 
-/// <summary>The objects of the backup target that all machines share. <see cref="BucketClient"/> gives access to them.</summary>
+/// <summary>
+/// The objects of the backup target that all machines share. <see cref="BucketClient"/> gives access to them.
+/// </summary>
 internal sealed class SimulatedBucket(SimulatedWorld world)
 {
     private readonly RandomStream _random = new(world.Seed, "bucket");
@@ -70,12 +82,16 @@ internal sealed class SimulatedBucket(SimulatedWorld world)
     {
         List<string> paths = [.. _objects.Keys.Where(matches)];
         world.Coverage.Hit("listing hid an object", Faults.HiddenPerMille > 0 ? paths.RemoveAll(_hidden.Contains) : 0);
-        int count = paths.Count > 0 && _random.PerMille(Faults.ShortListingPerMille) ? _random.Below(paths.Count) : paths.Count;
+        int count =
+            paths.Count > 0 && _random.PerMille(Faults.ShortListingPerMille) ? _random.Below(paths.Count) : paths.Count;
         world.Coverage.Hit("listing ended early", count < paths.Count ? 1 : 0);
         return [.. paths.Take(count).Select(path => (path, (long)_objects[path].Length))];
     }
 
-    /// <summary>Deletes an object, cuts it, or changes one bit. The choice favors rare kinds of objects, and the newest of a kind.</summary>
+    /// <summary>
+    /// Deletes an object, cuts it, or changes one bit. The choice favors rare kinds of objects, and the newest of a
+    /// kind.
+    /// </summary>
     public void LoseObject()
     {
         List<string[]> kinds = [.. _objects.Keys.GroupBy(Path.GetExtension, (_, paths) => paths.ToArray())];

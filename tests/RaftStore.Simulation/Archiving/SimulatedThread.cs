@@ -4,19 +4,23 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Archiving;
 
-/// <summary>A real thread that runs strictly in turn with the simulator. An event resumes it, and lasts until the thread waits again. So blocking code runs in
-/// virtual time, and a seed replays exactly.</summary>
+/// <summary>
+/// A real thread that runs strictly in turn with the simulator. An event resumes it, and lasts until the thread waits
+/// again. So blocking code runs in virtual time, and a seed replays exactly.
+/// </summary>
 /// <param name="clock">Schedules the turns.</param>
 internal sealed class SimulatedThread(VirtualTimeProvider clock) : BlockingThread, IDisposable
 {
     private static readonly Task Never = new TaskCompletionSource().Task;
 
-    private readonly SemaphoreSlim _ownTurn = new(0), _simulatorsTurn = new(0);
+    private readonly SemaphoreSlim _ownTurn = new(0),
+        _simulatorsTurn = new(0);
     private Thread? _thread;
     private Task? _awaited;
     private ExceptionDispatchInfo? _failure;
 
-    // A wait may have two events, for its task and its timeout. The first one increments this number, which cancels the second.
+    // A wait may have two events, for its task and its timeout. The first one increments this number, which cancels the
+    // second.
     private long _turn;
 
     /// <summary>True once the process has ended. From then on every wait throws, which unwinds the thread.</summary>
@@ -54,7 +58,10 @@ internal sealed class SimulatedThread(VirtualTimeProvider clock) : BlockingThrea
     /// <summary>Blocks for some virtual milliseconds. Call this method only on the thread.</summary>
     public void Block(long durationMs) => Wait(Never, TimeSpan.FromMilliseconds(durationMs));
 
-    /// <summary>Resumes the thread if its task has ended. A continuation could not do that, because it may run on the thread pool.</summary>
+    /// <summary>
+    /// Resumes the thread if its task has ended. A continuation could not do that, because it may run on the thread
+    /// pool.
+    /// </summary>
     public void Poll()
     {
         if (_awaited is { IsCompleted: true })

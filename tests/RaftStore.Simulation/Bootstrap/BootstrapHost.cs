@@ -14,9 +14,19 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Runs the production <see cref="Bootstrapper"/> on a machine that starts with an empty disk, until the machine belongs to the cluster.</summary>
-/// <param name="discovery">The run's bootstrap if the machine starts with <c>--discover</c>; null if it starts with <c>--join</c>.</param>
-internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload membership, SimulatedMachine machine, SimulatedBootstrap? discovery) : ILogger
+/// <summary>
+/// Runs the production <see cref="Bootstrapper"/> on a machine that starts with an empty disk, until the machine
+/// belongs to the cluster.
+/// </summary>
+/// <param name="discovery">
+/// The run's bootstrap if the machine starts with <c>--discover</c>; null if it starts with <c>--join</c>.
+/// </param>
+internal sealed class BootstrapHost(
+    SimulatedWorld world,
+    MembershipWorkload membership,
+    SimulatedMachine machine,
+    SimulatedBootstrap? discovery
+) : ILogger
 {
     private const long MinRestartUs = 50_000;
     private const long MaxRestartUs = 3_000_000;
@@ -24,7 +34,9 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
     /// <summary>A joining machine restarts quickly, so that most joins end while the faults still last.</summary>
     private const long MaxJoinerRestartUs = 800_000;
 
-    /// <summary>The odds (1 in N) that the machine loses power while it records that the cluster has added it.</summary>
+    /// <summary>
+    /// The odds (1 in N) that the machine loses power while it records that the cluster has added it.
+    /// </summary>
     private const int ForgetOneIn = 4;
 
     private readonly RandomStream _random = new(world.Seed, $"seeker {machine.Number}");
@@ -42,14 +54,18 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
     /// <summary>True while the machine's process runs and belongs to no cluster.</summary>
     public bool IsUp { get; private set; }
 
-    /// <summary>True once the machine has asked a cluster to add it. From then on it restarts with <c>--join</c>.</summary>
+    /// <summary>
+    /// True once the machine has asked a cluster to add it. From then on it restarts with <c>--join</c>.
+    /// </summary>
     public bool Joins { get; private set; } = discovery is null;
 
     /// <summary>True once the machine belongs to the cluster.</summary>
     public bool IsOver => !Machine.Id.IsNone;
 
-    /// <summary>True while the machine is discovering peers and has no member list on disk. During peer discovery, a machine remembers every machine that
-    /// probes it.</summary>
+    /// <summary>
+    /// True while the machine is discovering peers and has no member list on disk. During peer discovery, a machine
+    /// remembers every machine that probes it.
+    /// </summary>
     public bool IsSearching => IsUp && !Joins && OnDisk is null;
 
     /// <summary>The node's bootstrap progress, in a few words.</summary>
@@ -97,7 +113,8 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
     }
 
     /// <summary>Restarts the process after a while.</summary>
-    public void RestartLater() => world.Events.After(_random.Between(MinRestartUs, Joins ? MaxJoinerRestartUs : MaxRestartUs), Start);
+    public void RestartLater() =>
+        world.Events.After(_random.Between(MinRestartUs, Joins ? MaxJoinerRestartUs : MaxRestartUs), Start);
 
     /// <summary>Cuts the power.</summary>
     public void PowerCut()
@@ -125,7 +142,10 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
         world.Trace.Print($"{Name} has an empty disk: {why}");
     }
 
-    /// <summary>Replaces the machine with an empty machine of the same name and address. The old disk and its member id are lost.</summary>
+    /// <summary>
+    /// Replaces the machine with an empty machine of the same name and address. The old disk and its member id are
+    /// lost.
+    /// </summary>
     public void Replace(SimulatedMachine empty)
     {
         Wipe("it was lost while the others bootstrapped a cluster");
@@ -146,7 +166,8 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
     {
         if (Machine.Replica is { } replica && _memberIncarnation != Machine.Incarnation)
         {
-            // A member still responds to probes, and to initial members that missed the bootstrap. Few members are asked, so this happens on demand.
+            // A member still responds to probes, and to initial members that missed the bootstrap. Few members are
+            // asked, so this happens on demand.
             _memberIncarnation = Machine.Incarnation;
             _scheduler = new VirtualScheduler(new ProcessClock(world, this), _random);
             Process = CreateProcess(Machine.Directory);
@@ -169,7 +190,9 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
         discovery?.Rules.Joins(this);
         Joins = true;
         Machine.Disk.CutPowerAfter(-1);
-        (HttpStatusCode Status, string Body) response = await membership.EndpointFor(Machine).HandleAsync(asked, request);
+        (HttpStatusCode Status, string Body) response = await membership
+            .EndpointFor(Machine)
+            .HandleAsync(asked, request);
         if (response.Status == HttpStatusCode.OK && _random.OneIn(ForgetOneIn))
         {
             Machine.Disk.CutPowerAfter(_random.Between(1, BootstrapFaults.MaxOperations));
@@ -179,7 +202,13 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
     }
 
     /// <summary>Traces the process's log, which also shows the steps that invariants and faults follow.</summary>
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         string line = formatter(state, exception);
         world.Trace.Print($"{Name}: {line}");
@@ -208,11 +237,15 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
         NodeIdentity? identity = _directory.Identity;
         world.Trace.Print(
             $"{Name} starts, and has "
-                + $"{(identity is null ? "an empty disk" : $"on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}")}");
+                + $"{(identity is null ? "an empty disk" : $"on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}")}"
+        );
         if (!Joins)
         {
             discovery!.Rules.Found(this, identity);
-            world.Coverage.Hit("initial member resumed its bootstrap", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
+            world.Coverage.Hit(
+                "initial member resumed its bootstrap",
+                identity is { State: BootstrapPhase.Forming } ? 1 : 0
+            );
         }
 
         Process = CreateProcess(_directory);
@@ -238,13 +271,30 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
             Discover = Joins ? null : new DiscoveryTarget("cluster", Port: 1, Server: null),
             BootstrapExpect = world.Profile.Machines,
         };
-        PeerNetwork peers = new(new PeerLimits { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs }, new PeerSockets(new PeerCounterCollector()), this)
+        PeerNetwork peers = new(
+            new PeerLimits { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs },
+            new PeerSockets(new PeerCounterCollector()),
+            this
+        )
         {
             Incarnation = _random.NextBits(),
         };
         Supervisor supervisor = new(_scheduler!.Time, OnFailed, (_, failure) => OnFailed(failure));
-        BootstrapEnvironment environment = new(new SimulatedBootstrapNetwork(world, discovery, this, _random), peers, supervisor, _random.NextBits);
-        return new Bootstrapper(settings, directory, directory.Identity, InitialCluster.Create([(Name, Machine.Address)]), environment, this, Run);
+        BootstrapEnvironment environment = new(
+            new SimulatedBootstrapNetwork(world, discovery, this, _random),
+            peers,
+            supervisor,
+            _random.NextBits
+        );
+        return new Bootstrapper(
+            settings,
+            directory,
+            directory.Identity,
+            InitialCluster.Create([(Name, Machine.Address)]),
+            environment,
+            this,
+            Run
+        );
     }
 
     private void Run(NodeIdentity identity)
@@ -301,11 +351,11 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
         public override long GetTimestamp() => 1000 * host.Machine.NowMs;
 
         public override void After(long delayUs, Action action) => world.Events.After(delayUs, () =>
-        {
-            if (_incarnation == host.Incarnation)
             {
-                action();
-            }
-        });
+                if (_incarnation == host.Incarnation)
+                {
+                    action();
+                }
+            });
     }
 }

@@ -8,17 +8,24 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Bootstraps a run's cluster by DNS discovery. Machines with empty disks find each other; some become initial members, and the others join. The rest
-/// of the run begins once a majority of the initial members has finished bootstrapping. The remaining machines finish bootstrapping or joining in the
-/// background.</summary>
+/// <summary>
+/// Bootstraps a run's cluster by DNS discovery. Machines with empty disks find each other; some become initial members,
+/// and the others join. The rest of the run begins once a majority of the initial members has finished bootstrapping.
+/// The remaining machines finish bootstrapping or joining in the background.
+/// </summary>
 internal sealed class SimulatedBootstrap
 {
-    /// <summary>The time limit for bootstrapping once all faults have ended, in microseconds. Bootstrapping normally takes a few discovery rounds of one second
-    /// each. If the disks hold conflicting member lists, the operator also needs time to wipe the disks.</summary>
+    /// <summary>
+    /// The time limit for bootstrapping once all faults have ended, in microseconds. Bootstrapping normally takes a few
+    /// discovery rounds of one second each. If the disks hold conflicting member lists, the operator also needs time to
+    /// wipe the disks.
+    /// </summary>
     private const long MaxHealedUs = 45_000_000;
 
-    /// <summary>How often the operator checks for stuck machines, in microseconds. After the faults end, the operator waits at least <c>StuckUs</c> before
-    /// intervening.</summary>
+    /// <summary>
+    /// How often the operator checks for stuck machines, in microseconds. After the faults end, the operator waits at
+    /// least <c>StuckUs</c> before intervening.
+    /// </summary>
     private const long LookUs = 5_000_000;
     private const long StuckUs = 20_000_000;
 
@@ -55,8 +62,10 @@ internal sealed class SimulatedBootstrap
     public IReadOnlyList<BootstrapHost> Nodes => _nodes;
 
     /// <summary>The machines that DNS should list: those that are running or will run soon.</summary>
-    public IEnumerable<SimulatedMachine> Present
-        => _world.Machines.Where(machine => machine.MayRun || _nodes.Exists(node => node.Machine == machine && !node.IsOver));
+    public IEnumerable<SimulatedMachine> Present =>
+        _world.Machines.Where(machine =>
+            machine.MayRun || _nodes.Exists(node => node.Machine == machine && !node.IsOver)
+        );
 
     /// <summary>True once there is a cluster.</summary>
     public bool IsBootstrapped { get; private set; }
@@ -86,10 +95,15 @@ internal sealed class SimulatedBootstrap
             _world.RunUntil(() => IsBootstrapped || _world.Events.NowUs >= _healedUs + MaxHealedUs);
         }
 
-        SimAssert.That(IsBootstrapped,
-            $"no cluster has formed {MaxHealedUs / 1_000_000} seconds after everything was healed: {string.Join("; ", _nodes.Select(Describe))}");
+        SimAssert.That(
+            IsBootstrapped,
+            $"no cluster has formed {MaxHealedUs / 1_000_000} seconds after everything was healed: {string.Join("; ", _nodes.Select(Describe))}"
+        );
         _world.Coverage.Hit("cluster bootstrapped by discovery");
-        _world.Coverage.Hit("spare machine left out of the bootstrap", _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null));
+        _world.Coverage.Hit(
+            "spare machine left out of the bootstrap",
+            _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null)
+        );
     }
 
     /// <summary>Ends all faults: every machine runs, and DNS returns all machines.</summary>
@@ -111,9 +125,17 @@ internal sealed class SimulatedBootstrap
     }
 
     /// <summary>Sends a request to the peer port at an address.</summary>
-    /// <param name="serve">Handles the request on the machine that it reaches; returns null if that machine does not respond.</param>
+    /// <param name="serve">
+    /// Handles the request on the machine that it reaches; returns null if that machine does not respond.
+    /// </param>
     /// <returns>Null if there is no response in time.</returns>
-    public Task<byte[]?> AskAsync(SimulatedMachine caller, string address, byte[] request, int timeoutMs, Func<BootstrapHost, byte[], byte[]?> serve)
+    public Task<byte[]?> AskAsync(
+        SimulatedMachine caller,
+        string address,
+        byte[] request,
+        int timeoutMs,
+        Func<BootstrapHost, byte[], byte[]?> serve
+    )
     {
         TaskCompletionSource<byte[]?> response = new();
         if (SimulatedDns.IsForeign(address))
@@ -123,7 +145,14 @@ internal sealed class SimulatedBootstrap
         else
         {
             SimulatedMachine? asked = Names.Find(address);
-            _calls.Ask(caller, asked, request, 1000L * timeoutMs, arrived => serve(HostOf(asked!), arrived), response.SetResult);
+            _calls.Ask(
+                caller,
+                asked,
+                request,
+                1000L * timeoutMs,
+                arrived => serve(HostOf(asked!), arrived),
+                response.SetResult
+            );
         }
 
         return response.Task;
@@ -143,8 +172,11 @@ internal sealed class SimulatedBootstrap
         _injector.Aim(node);
     }
 
-    /// <summary>Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once a majority of the initial
-    /// members has recorded the bootstrap. A real server may start as a member slightly earlier than a simulated machine.</summary>
+    /// <summary>
+    /// Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once
+    /// a majority of the initial members has recorded the bootstrap. A real server may start as a member slightly
+    /// earlier than a simulated machine.
+    /// </summary>
     public void Formed(BootstrapHost node, NodeIdentity identity)
     {
         if (IsBootstrapped)
@@ -163,8 +195,10 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    /// <summary>Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts the machine with an empty
-    /// disk.</summary>
+    /// <summary>
+    /// Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts the
+    /// machine with an empty disk.
+    /// </summary>
     public void Refused(BootstrapHost node)
     {
         _world.Coverage.Hit("initial member without its disk refused");
@@ -176,15 +210,16 @@ internal sealed class SimulatedBootstrap
         node.RestartLater();
     }
 
-    private static string Describe(BootstrapHost node)
-        => $"{node.Name}: {node.Detail}, on its disk {node.OnDisk?.State.ToString() ?? "nothing"} {node.OnDisk?.Cluster}";
+    private static string Describe(BootstrapHost node) =>
+        $"{node.Name}: {node.Detail}, on its disk {node.OnDisk?.State.ToString() ?? "nothing"} {node.OnDisk?.Cluster}";
 
     private void Begin(NodeIdentity identity)
     {
         IsBootstrapped = true;
         _world.Trace.Print(
             $"cluster {identity.Cluster} is bootstrapped by {string.Join(", ", identity.InitialMembers.Voters.Select(member => member.Name))}, out of "
-            + $"{_nodes.Count} machines");
+                + $"{_nodes.Count} machines"
+        );
         _world.Found(identity.InitialMembers, identity.Cluster);
         foreach (Member member in identity.InitialMembers.Voters)
         {
@@ -201,8 +236,8 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    // An initial member confirmed the bootstrap, and lost its disk before the other members had finished. The machine must never return under the same member
-    // id.
+    // An initial member confirmed the bootstrap, and lost its disk before the other members had finished. The machine
+    // must never return under the same member id.
     private void Lose(BootstrapHost initialMember, NodeId member)
     {
         _world.Coverage.Hit("initial member's disk lost before its cluster was formed");
@@ -214,10 +249,13 @@ internal sealed class SimulatedBootstrap
     }
 
     // A machine that an operator has added gets a host only to respond as a member.
-    private BootstrapHost HostOf(SimulatedMachine machine) => _nodes.Find(node => node.Machine == machine)
-        ?? _laterMembers.GetValueOrDefault(machine) ?? (_laterMembers[machine] = new BootstrapHost(_world, _membership, machine, discovery: null));
+    private BootstrapHost HostOf(SimulatedMachine machine) =>
+        _nodes.Find(node => node.Machine == machine)
+        ?? _laterMembers.GetValueOrDefault(machine)
+        ?? (_laterMembers[machine] = new BootstrapHost(_world, _membership, machine, discovery: null));
 
-    // Simulates an operator who follows the discovery documentation. If a bootstrap is stuck, the operator wipes every disk that took part.
+    // Simulates an operator who follows the discovery documentation. If a bootstrap is stuck, the operator wipes every
+    // disk that took part.
     private void Look()
     {
         foreach (BootstrapHost node in _nodes.Where(node => !node.IsOver && !node.Joins))
@@ -225,7 +263,11 @@ internal sealed class SimulatedBootstrap
             if (node.OnDisk is { } left && (IsBootstrapped ? left.Cluster != _world.Cluster : IsStuck(left)))
             {
                 Rules.GivenUp(left.Cluster);
-                _world.Coverage.Hit(IsBootstrapped ? "second bootstrap abandoned by an operator" : "stuck bootstrap abandoned by an operator");
+                _world.Coverage.Hit(
+                    IsBootstrapped
+                        ? "second bootstrap abandoned by an operator"
+                        : "stuck bootstrap abandoned by an operator"
+                );
                 node.Wipe("an operator abandoned its bootstrap");
                 node.RestartLater();
             }
@@ -237,7 +279,10 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    private bool IsStuck(NodeIdentity left)
-        => IsHealed && _world.Events.NowUs > _healedUs + StuckUs
-            && !_nodes.Exists(other => other.OnDisk is { State: BootstrapPhase.Formed } formed && formed.Cluster == left.Cluster);
+    private bool IsStuck(NodeIdentity left) =>
+        IsHealed
+        && _world.Events.NowUs > _healedUs + StuckUs
+        && !_nodes.Exists(other =>
+            other.OnDisk is { State: BootstrapPhase.Formed } formed && formed.Cluster == left.Cluster
+        );
 }

@@ -12,9 +12,15 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Bootstrap;
 
 /// <summary>Replaces the sockets of one process that looks for its cluster.</summary>
-/// <param name="discovery">The run's DNS and peer ports; null for a machine that starts with <c>--join</c>, and so uses neither.</param>
-internal sealed class SimulatedBootstrapNetwork(SimulatedWorld world, SimulatedBootstrap? discovery, BootstrapHost host, RandomStream random)
-    : IBootstrapNetwork
+/// <param name="discovery">
+/// The run's DNS and peer ports; null for a machine that starts with <c>--join</c>, and so uses neither.
+/// </param>
+internal sealed class SimulatedBootstrapNetwork(
+    SimulatedWorld world,
+    SimulatedBootstrap? discovery,
+    BootstrapHost host,
+    RandomStream random
+) : IBootstrapNetwork
 {
     /// <summary>A URL that leads to any running member.</summary>
     public const string LoadBalancerUrl = "http://members:1";
@@ -29,7 +35,11 @@ internal sealed class SimulatedBootstrapNetwork(SimulatedWorld world, SimulatedB
         try
         {
             using Connection connection = new(discovery!, host, address);
-            byte[]? response = await connection.AskAsync(ProtobufMessages.Encode(HandshakeRules.CreateProbe(asker)), ProbeClient.MaxResponseBytes, timeoutMs);
+            byte[]? response = await connection.AskAsync(
+                ProtobufMessages.Encode(HandshakeRules.CreateProbe(asker)),
+                ProbeClient.MaxResponseBytes,
+                timeoutMs
+            );
             return new PeerProbeResult(ProbeResponse.Parse(HandshakeFrames.ParseResponse(response)), "");
         }
         catch (HandshakeException exception)
@@ -38,20 +48,28 @@ internal sealed class SimulatedBootstrapNetwork(SimulatedWorld world, SimulatedB
         }
     }
 
-    public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) => throw new NotSupportedException("No simulated member runs with --join.");
+    public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) =>
+        throw new NotSupportedException("No simulated member runs with --join.");
 
-    public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs)
-        => Task.FromResult<IBootstrapConnection>(new Connection(discovery!, host, address));
+    public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) =>
+        Task.FromResult<IBootstrapConnection>(new Connection(discovery!, host, address));
 
-    public Task<(HttpStatusCode Status, string Body)> PostAsync(string url, byte[] json, int timeoutMs, CancellationToken cancellationToken)
+    public Task<(HttpStatusCode Status, string Body)> PostAsync(
+        string url,
+        byte[] json,
+        int timeoutMs,
+        CancellationToken cancellationToken
+    )
     {
-        SimulatedMachine? asked = url.StartsWith(LoadBalancerUrl) ? world.DrawRunning(random)
+        SimulatedMachine? asked = url.StartsWith(LoadBalancerUrl)
+            ? world.DrawRunning(random)
             : world.Machines.LastOrDefault(machine => machine.IsUp && url.StartsWith(ClientAddressOf(machine)));
         return host.AskToJoinAsync(asked ?? throw new HttpRequestException("the connection was refused"), json);
     }
 
     /// <summary>Both ends of a connection to a peer port. An empty response stands for a closed connection.</summary>
-    private sealed class Connection(SimulatedBootstrap discovery, BootstrapHost caller, string address) : IBootstrapConnection
+    private sealed class Connection(SimulatedBootstrap discovery, BootstrapHost caller, string address)
+        : IBootstrapConnection
     {
         private readonly int _callerIncarnation = caller.Incarnation;
         private (PeerAcceptor Acceptor, IBootstrapHandler? Handler) _accepted;
@@ -61,38 +79,51 @@ internal sealed class SimulatedBootstrapNetwork(SimulatedWorld world, SimulatedB
         public async Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs)
         {
             ObjectDisposedException.ThrowIf(_isClosed, this);
-            byte[] response = await discovery.AskAsync(caller.Machine, address, message, timeoutMs, _hasShakenHands ? Respond : Welcome)
-                ?? throw new HandshakeException("a message did not arrive in time");
+            byte[] response = await discovery.AskAsync(
+                caller.Machine,
+                address,
+                message,
+                timeoutMs,
+                _hasShakenHands ? Respond : Welcome
+            ) ?? throw new HandshakeException("a message did not arrive in time");
             ObjectDisposedException.ThrowIf(_isClosed, this);
             _hasShakenHands = true;
-            return response.Length > maxResponseBytes ? throw new HandshakeException("a message is too long") : response.Length == 0 ? null : response;
+            return response.Length > maxResponseBytes ? throw new HandshakeException("a message is too long")
+                : response.Length == 0 ? null
+                : response;
         }
 
         public void Dispose() => _isClosed = true;
 
-        private byte[]? Welcome(BootstrapHost asked, byte[] message) => asked.Serve(acceptor =>
-        {
-            HandshakeRequest request = ProtobufMessages.TryParse<HandshakeRequest>(message)!;
-            if (request.Channel == HandshakeChannel.Probe && asked.IsSearching)
+        private byte[]? Welcome(BootstrapHost asked, byte[] message) =>
+            asked.Serve(acceptor =>
             {
-                discovery.Rules.Asked(caller.Name, _callerIncarnation, asked);
-            }
+                HandshakeRequest request = ProtobufMessages.TryParse<HandshakeRequest>(message)!;
+                if (request.Channel == HandshakeChannel.Probe && asked.IsSearching)
+                {
+                    discovery.Rules.Asked(caller.Name, _callerIncarnation, asked);
+                }
 
-            _accepted = (acceptor, acceptor.Bootstrap);
-            return ProtobufMessages.Encode(acceptor.Welcome(request, transport: null, canBootstrap: _accepted.Handler is not null));
-        });
+                _accepted = (acceptor, acceptor.Bootstrap);
+                return ProtobufMessages.Encode(
+                    acceptor.Welcome(request, transport: null, canBootstrap: _accepted.Handler is not null)
+                );
+            });
 
-        private byte[]? Respond(BootstrapHost asked, byte[] message) => asked.Serve(acceptor =>
-        {
-            try
+        private byte[]? Respond(BootstrapHost asked, byte[] message) =>
+            asked.Serve(acceptor =>
             {
-                // A process that has restarted no longer knows the connection.
-                return acceptor == _accepted.Acceptor && _accepted.Handler is { } handler ? handler.Respond(caller.Name, message) : [];
-            }
-            catch (HandshakeException)
-            {
-                return [];
-            }
-        });
+                try
+                {
+                    // A process that has restarted no longer knows the connection.
+                    return acceptor == _accepted.Acceptor && _accepted.Handler is { } handler
+                        ? handler.Respond(caller.Name, message)
+                        : [];
+                }
+                catch (HandshakeException)
+                {
+                    return [];
+                }
+            });
     }
 }

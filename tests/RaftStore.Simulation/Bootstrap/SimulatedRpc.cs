@@ -5,8 +5,11 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Carries requests and responses between machines that may not have an id yet. Each exchange is a short connection over a separate simulated network,
-/// which is as unreliable as the main network. Machines are identified by their numbers.</summary>
+/// <summary>
+/// Carries requests and responses between machines that may not have an id yet. Each exchange is a short connection
+/// over a separate simulated network, which is as unreliable as the main network. Machines are identified by their
+/// numbers.
+/// </summary>
 internal sealed class SimulatedRpc
 {
     /// <summary>The TCP retransmission delay after a lost packet, in microseconds.</summary>
@@ -39,13 +42,26 @@ internal sealed class SimulatedRpc
     /// <param name="asked">The recipient; null if no machine has the address.</param>
     /// <param name="request">The request.</param>
     /// <param name="timeoutUs">When to give up, in microseconds from now.</param>
-    /// <param name="serve">Handles the request each time it arrives. The callback returns null if the recipient does not respond.</param>
-    /// <param name="onResponse">Called exactly once, and never immediately: with the response, or null if there is none.</param>
-    public void Ask(SimulatedMachine caller, SimulatedMachine? asked, byte[] request, long timeoutUs, Func<byte[], byte[]?> serve, Action<byte[]?> onResponse)
+    /// <param name="serve">
+    /// Handles the request each time it arrives. The callback returns null if the recipient does not respond.
+    /// </param>
+    /// <param name="onResponse">
+    /// Called exactly once, and never immediately: with the response, or null if there is none.
+    /// </param>
+    public void Ask(
+        SimulatedMachine caller,
+        SimulatedMachine? asked,
+        byte[] request,
+        long timeoutUs,
+        Func<byte[], byte[]?> serve,
+        Action<byte[]?> onResponse
+    )
     {
         if (asked is null)
         {
-            _world.Events.After(_random.OneIn(2) ? timeoutUs : _random.Between(1, MaxRefusedUs), () => onResponse(null));
+            _world.Events.After(_random.OneIn(2) ? timeoutUs : _random.Between(1, MaxRefusedUs), () =>
+                onResponse(null)
+            );
             return;
         }
 

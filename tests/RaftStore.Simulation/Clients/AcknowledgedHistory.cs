@@ -1,8 +1,13 @@
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Records the responses that clients received, and checks two rules: no acknowledged write is lost, and no read returns older data than an earlier
-/// response. Every response includes the store's revision, so the order can be checked without a search. Thread-safe.</summary>
-/// <remarks>This check finds fewer violations than a search for a linearization would, but it has no false positives.</remarks>
+/// <summary>
+/// Records the responses that clients received, and checks two rules: no acknowledged write is lost, and no read
+/// returns older data than an earlier response. Every response includes the store's revision, so the order can be
+/// checked without a search. Thread-safe.
+/// </summary>
+/// <remarks>
+/// This check finds fewer violations than a search for a linearization would, but it has no false positives.
+/// </remarks>
 public sealed class AcknowledgedHistory
 {
     private readonly Lock _lock = new();
@@ -23,7 +28,9 @@ public sealed class AcknowledgedHistory
     }
 
     /// <summary>Call this just before sending a request.</summary>
-    /// <returns>The highest revision in any response so far; the response to the new request must not have a lower revision.</returns>
+    /// <returns>
+    /// The highest revision in any response so far; the response to the new request must not have a lower revision.
+    /// </returns>
     public long Begin()
     {
         lock (_lock)
@@ -45,7 +52,9 @@ public sealed class AcknowledgedHistory
         }
     }
 
-    /// <summary>Records a write with an unknown outcome. The write may take effect once, at any later time, or never.</summary>
+    /// <summary>
+    /// Records a write with an unknown outcome. The write may take effect once, at any later time, or never.
+    /// </summary>
     public void WriteUnknown(string key, string? value)
     {
         lock (_lock)
@@ -98,26 +107,37 @@ public sealed class AcknowledgedHistory
         foreach (RecordedWrite write in _writes)
         {
             // A delete of a missing key creates no revision, so its response may repeat the previous revision.
-            if (write.Revision >= 0 && (write.Value is null ? write.Revision < write.Begun : write.Revision <= write.Begun))
+            if (
+                write.Revision >= 0
+                && (write.Value is null ? write.Revision < write.Begun : write.Revision <= write.Begun)
+            )
             {
                 violations.Add(
                     $"the write of {write.Value ?? "nothing"} to {write.Key} got revision {write.Revision}, although revision {write.Begun} had been "
-                    + $"returned before it began");
+                        + $"returned before it began"
+                );
             }
         }
 
-        foreach (IGrouping<long, RecordedWrite> same in _writes.Where(write => write is { Revision: >= 0, Value: not null }).GroupBy(write => write.Revision))
+        foreach (
+            IGrouping<long, RecordedWrite> same in _writes
+                .Where(write => write is { Revision: >= 0, Value: not null })
+                .GroupBy(write => write.Revision)
+        )
         {
             if (same.Count() > 1)
             {
                 violations.Add(
-                    $"revision {same.Key} was given to {same.Count()} writes: {string.Join(", ", same.Select(write => $"{write.Key}={write.Value}"))}");
+                    $"revision {same.Key} was given to {same.Count()} writes: {string.Join(", ", same.Select(write => $"{write.Key}={write.Value}"))}"
+                );
             }
         }
 
         foreach (RecordedRead read in _reads.Where(read => read.StoreRevision < read.Begun))
         {
-            violations.Add($"a read of {read.Key} saw revision {read.StoreRevision}, although revision {read.Begun} had been returned before it began");
+            violations.Add(
+                $"a read of {read.Key} saw revision {read.StoreRevision}, although revision {read.Begun} had been returned before it began"
+            );
         }
     }
 
@@ -162,8 +182,13 @@ public sealed class AcknowledgedHistory
                     + $"{newest.Value ?? "a delete"} had been acknowledged at revision {newest.Revision}";
             }
 
-            bool isExplained = newest is not null && newest.Revision == read.ModRevision ? newest.Value == read.Value : _unknownValues.Contains(read.Value);
-            return isExplained ? null : $"{read.Key} had {read.Value} of revision {read.ModRevision}, which no write explains";
+            bool isExplained =
+                newest is not null && newest.Revision == read.ModRevision
+                    ? newest.Value == read.Value
+                    : _unknownValues.Contains(read.Value);
+            return isExplained
+                ? null
+                : $"{read.Key} had {read.Value} of revision {read.ModRevision}, which no write explains";
         }
 
         private RecordedWrite? NewestUpTo(long revision)

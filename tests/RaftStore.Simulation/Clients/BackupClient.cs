@@ -4,8 +4,10 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Takes backups of running machines, like <c>GET /v1/snapshot</c>. Some backups start with a linearizable read. The client captures the node's state,
-/// and receives the backup in chunks while faults are still being injected.</summary>
+/// <summary>
+/// Takes backups of running machines, like <c>GET /v1/snapshot</c>. Some backups start with a linearizable read. The
+/// client captures the node's state, and receives the backup in chunks while faults are still being injected.
+/// </summary>
 internal sealed class BackupClient
 {
     private const long MaxEveryUs = 6_000_000;
@@ -31,15 +33,17 @@ internal sealed class BackupClient
 
     /// <summary>Waits, and then takes a backup.</summary>
     public void Start() => _world.Later(_random.Between(1, MaxEveryUs), () =>
-    {
-        Start();
-        if (_machine is null && _world.DrawRunning(_random) is { } machine)
         {
-            Ask(machine);
-        }
-    });
+            Start();
+            if (_machine is null && _world.DrawRunning(_random) is { } machine)
+            {
+                Ask(machine);
+            }
+        });
 
-    /// <summary>Called after an iteration of a machine's event loop: checks whether the machine has responded.</summary>
+    /// <summary>
+    /// Called after an iteration of a machine's event loop: checks whether the machine has responded.
+    /// </summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         if (machine != _machine)
@@ -94,7 +98,9 @@ internal sealed class BackupClient
             return;
         }
 
-        _confirmation = new PendingResponse<RefusalReason>(machine.Replica!.ConfirmReadAsync(machine.NowMs + TimeoutMs));
+        _confirmation = new PendingResponse<RefusalReason>(
+            machine.Replica!.ConfirmReadAsync(machine.NowMs + TimeoutMs)
+        );
         machine.ScheduleLoop(0);
     }
 
@@ -104,7 +110,8 @@ internal sealed class BackupClient
         machine.ScheduleLoop(0);
     }
 
-    // Sends the backup in chunks, with a delay between them. If the machine dies between two chunks, the stream is cut off.
+    // Sends the backup in chunks, with a delay between them. If the machine dies between two chunks, the stream is cut
+    // off.
     private void Stream(SimulatedMachine machine, CapturedState captured)
     {
         List<byte> bytes = [];

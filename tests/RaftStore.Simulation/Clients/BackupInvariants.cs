@@ -6,7 +6,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Checks that a complete backup restores exactly its revision, and that a backup is rejected if it is truncated or any byte has changed.</summary>
+/// <summary>
+/// Checks that a complete backup restores exactly its revision, and that a backup is rejected if it is truncated or any
+/// byte has changed.
+/// </summary>
 internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, RandomStream random)
 {
     private const string Path = "/backup/file.snap";
@@ -14,18 +17,25 @@ internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, 
 
     /// <summary>Called when a backup stream was completed.</summary>
     /// <param name="named">The state that the node captured for this backup.</param>
-    /// <param name="begun">The highest revision that was known before the backup was requested. The backup must include this revision. The value is 0 if a
-    /// stale backup is allowed.</param>
+    /// <param name="begun">
+    /// The highest revision that was known before the backup was requested. The backup must include this revision. The
+    /// value is 0 if a stale backup is allowed.
+    /// </param>
     public void Check(byte[] stream, KvView named, long begun)
     {
         SimulatedDisk disk = DiskWith(stream);
         BackupFile kept = BackupFile.Check(disk, Path);
         SimAssert.That(
-            kept.Cluster == world.Cluster && kept.Facts.Revision == named.Revision && kept.Facts.StateHash == named.Hash,
-            $"a backup of revision {named.Revision} with hash {named.Hash} says that it is {kept.Facts}");
+            kept.Cluster == world.Cluster
+                && kept.Facts.Revision == named.Revision
+                && kept.Facts.StateHash == named.Hash,
+            $"a backup of revision {named.Revision} with hash {named.Hash} says that it is {kept.Facts}"
+        );
         KvView loaded = BackupFile.Load(disk, Path).Current;
-        SimAssert.That(loaded.Revision == named.Revision && loaded.Hash == named.Hash,
-            $"a backup of revision {named.Revision} with hash {named.Hash} loads to {loaded.Revision} with {loaded.Hash}");
+        SimAssert.That(
+            loaded.Revision == named.Revision && loaded.Hash == named.Hash,
+            $"a backup of revision {named.Revision} with hash {named.Hash} loads to {loaded.Revision} with {loaded.Hash}"
+        );
         Compare(loaded, begun);
         world.Coverage.Hit("backup taken from a running machine");
         CheckCut(stream[..random.Below(stream.Length)]);
@@ -33,7 +43,13 @@ internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, 
         CheckRefused(stream, "one bit changed");
         if (random.OneIn(RestoreOneIn))
         {
-            RestoreInvariants.Check(world, random, disk, () => BackupFile.Load(disk, Path), kept.Metadata.LastIncluded.Term);
+            RestoreInvariants.Check(
+                world,
+                random,
+                disk,
+                () => BackupFile.Load(disk, Path),
+                kept.Metadata.LastIncluded.Term
+            );
         }
     }
 
@@ -64,8 +80,13 @@ internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, 
         foreach (string key in Workload.AllKeys)
         {
             bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), loaded.Revision, out KvItem item);
-            workload.History.ReadCompleted(key, found ? Encoding.ASCII.GetString(item.Value.Span) : null, found ? item.ModRevision : 0,
-                loaded.Revision, begun);
+            workload.History.ReadCompleted(
+                key,
+                found ? Encoding.ASCII.GetString(item.Value.Span) : null,
+                found ? item.ModRevision : 0,
+                loaded.Revision,
+                begun
+            );
             workload.Read(loaded, key, loaded.Revision);
         }
     }

@@ -7,8 +7,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Generates requests for leases, locks, fences, retried writes and transactions, and checks the responses. There is one lock, and each client has at
-/// most one lease and one claim. No other workload uses this workload's keys.</summary>
+/// <summary>
+/// Generates requests for leases, locks, fences, retried writes and transactions, and checks the responses. There is
+/// one lock, and each client has at most one lease and one claim. No other workload uses this workload's keys.
+/// </summary>
 internal sealed class CoordinationWorkload(SimulatedWorld world)
 {
     private const string Lock = ModelStore.LockName;
@@ -23,8 +25,10 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     private long _fencedWith;
     private long _ids;
 
-    /// <summary>Only some seeds nest transactions. The seeds of the regression tests must not nest transactions, because nesting would change their
-    /// runs.</summary>
+    /// <summary>
+    /// Only some seeds nest transactions. The seeds of the regression tests must not nest transactions, because nesting
+    /// would change their runs.
+    /// </summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>
@@ -40,17 +44,22 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         byte[] key = Encoding.ASCII.GetBytes($"own{number}");
         return _random.Below(10) switch
         {
-            < 4 => client.Lease == 0 ? Request("grant", new GrantLeaseCommand(0, client.TtlMs = _random.Between(1000, 4000)).Encode())
+            < 4 => client.Lease == 0
+                ? Request("grant", new GrantLeaseCommand(0, client.TtlMs = _random.Between(1000, 4000)).Encode())
                 : _random.Below(4) switch
                 {
                     0 => Request("revoke", new RevokeLeaseCommand(client.Lease).Encode()),
                     1 => Request("put", PutCommand.Encode(key, "held"u8, lease: LeaseBinding.Of(client.Lease))),
                     _ => Request("renew", new RenewLeasesCommand([client.Lease]).Encode()),
                 },
-            < 7 => client.Token == 0 ? Request("lock", ModelStore.LockRequest(ttlMs: 1500).Encode())
+            < 7 => client.Token == 0
+                ? Request("lock", ModelStore.LockRequest(ttlMs: 1500).Encode())
                 : Request("fence", Guards.Fenced(Lock, client.Token, PutCommand.Encode(key, "fenced"u8))),
             < 9 => DrawOnce(key, client.Lease),
-            9 when _random.OneIn(3) => Request("keep", new PutCommand(key, default, lease: LeaseBinding.Kept) { KeepsValue = true }.Encode()),
+            9 when _random.OneIn(3) => Request(
+                "keep",
+                new PutCommand(key, default, lease: LeaseBinding.Kept) { KeepsValue = true }.Encode()
+            ),
             _ when NestsTransactions && _random.OneIn(2) => DrawNested(key, client.Lease),
             _ => DrawTransaction(key),
         };
@@ -70,10 +79,15 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
                 client.RenewedUs = client.SentUs;
                 world.Coverage.Hit("lease renewed");
                 break;
-            case "renew" or "revoke" or "put" when result.Status == KvStatus.LeaseNotFound || result.Parts is [{ Status: KvStatus.LeaseNotFound }]:
+            case "renew"
+            or "revoke"
+            or "put"
+                when result.Status == KvStatus.LeaseNotFound || result.Parts is [{ Status: KvStatus.LeaseNotFound }]:
                 long livedMs = (world.Events.NowUs - client.RenewedUs) / 1000;
                 SimAssert.That(
-                    livedMs >= client.TtlMs * (1 - MaxClockError), $"a lease of {client.TtlMs} ms ended {livedMs} ms after its last renewal");
+                    livedMs >= client.TtlMs * (1 - MaxClockError),
+                    $"a lease of {client.TtlMs} ms ended {livedMs} ms after its last renewal"
+                );
                 world.Coverage.Hit("lease ended by itself");
                 client.Lease = 0;
                 break;
@@ -81,8 +95,8 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
                 client.Lease = 0;
                 break;
             case "lock":
-                // A client that is queued behind the lock's holder does not track its place in the queue. A queued client leaves the lock's queue when its
-                // lease ends.
+                // A client that is queued behind the lock's holder does not track its place in the queue. A queued
+                // client leaves the lock's queue when its lease ends.
                 client.Token = result.Version;
                 world.Coverage.Hit(result.Version == 0 ? "lock's queue joined" : "lock taken");
                 break;
@@ -98,11 +112,13 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     /// <summary>Called when a request was refused or its outcome is unknown.</summary>
     public void OnNoResponse(int number, SimulatedRequest request)
     {
-        // A revocation may have been applied even without a response. Stop tracking the lease, so that a revoked lease is not reported as having expired early.
+        // A revocation may have been applied even without a response. Stop tracking the lease, so that a revoked lease
+        // is not reported as having expired early.
         _clients[number].Lease = request.Value == "revoke" ? 0 : _clients[number].Lease;
     }
 
-    private static SimulatedRequest Request(string what, ReadOnlyMemory<byte> command) => new(RequestKind.Coordinate, null, what, command.ToArray());
+    private static SimulatedRequest Request(string what, ReadOnlyMemory<byte> command) =>
+        new(RequestKind.Coordinate, null, what, command.ToArray());
 
     private SimulatedRequest DrawOnce(byte[] key, long session)
     {
@@ -112,7 +128,9 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
             bool ofSession = session != 0 && _random.OneIn(2);
             string onceKey = ofSession ? new SessionKey(session, _ids).ToString() : id;
             long acknowledged = ofSession ? Math.Max(0, _ids - 20) : 0;
-            _once.Add((id, Guards.Once(onceKey, PutCommand.Encode(key, Encoding.ASCII.GetBytes(id)), acknowledged).ToArray()));
+            _once.Add(
+                (id, Guards.Once(onceKey, PutCommand.Encode(key, Encoding.ASCII.GetBytes(id)), acknowledged).ToArray())
+            );
         }
 
         (string chosen, byte[] command) = _once[_random.Below(_once.Count)];
@@ -124,14 +142,28 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         KvOperations ifAbsent = new();
         ifAbsent.Put(new PutCommand(key, "1"u8, lease: LeaseBinding.WithTtl(_random.Between(1000, 3000))));
         KvOperations ifPresent = new();
-        ifPresent.Read(new RangeQuery(KeyRange.From(default)) { Order = RangeSortOrder.ModRevision, IsDescending = true, Limit = 3 });
+        ifPresent.Read(
+            new RangeQuery(KeyRange.From(default))
+            {
+                Order = RangeSortOrder.ModRevision,
+                IsDescending = true,
+                Limit = 3,
+            }
+        );
         ifPresent.Delete(new DeleteCommand(key));
         ifPresent.Put(new PutCommand("shared"u8, "1"u8));
-        return Request("transaction", new KvTransaction([KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)], ifAbsent, ifPresent).Encode());
+        return Request(
+            "transaction",
+            new KvTransaction(
+                [KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)],
+                ifAbsent,
+                ifPresent
+            ).Encode()
+        );
     }
 
-    // The put in the nested transaction is refused if the client has no live lease. If the nested transaction's put is refused, the outer transaction's put
-    // must not be applied either.
+    // The put in the nested transaction is refused if the client has no live lease. If the nested transaction's put is
+    // refused, the outer transaction's put must not be applied either.
     private SimulatedRequest DrawNested(byte[] key, long lease)
     {
         KvOperations ifOften = new();
@@ -140,7 +172,13 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         otherwise.Put(new PutCommand(key, "nested"u8, lease: LeaseBinding.Of(Math.Max(1, lease))));
         KvOperations both = new();
         both.Put(new PutCommand("shared"u8, key));
-        both.Transact(new KvTransaction([KvCompare.Of(key, KvCompareTarget.Version, KvCompareOperator.Greater, _random.Below(4))], ifOften, otherwise));
+        both.Transact(
+            new KvTransaction(
+                [KvCompare.Of(key, KvCompareTarget.Version, KvCompareOperator.Greater, _random.Below(4))],
+                ifOften,
+                otherwise
+            )
+        );
         return Request("transaction", new KvTransaction([], both, new KvOperations()).Encode());
     }
 
@@ -154,7 +192,10 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         }
 
         // Once a later lock holder has written, the writes of earlier holders must be refused.
-        SimAssert.That(client.Token >= client.FencedBefore, $"a write with fence {client.Token} was applied after one with {client.FencedBefore}");
+        SimAssert.That(
+            client.Token >= client.FencedBefore,
+            $"a write with fence {client.Token} was applied after one with {client.FencedBefore}"
+        );
         _fencedWith = Math.Max(_fencedWith, client.Token);
     }
 
@@ -169,7 +210,10 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         (KvStatus, long, long) response = (result.Status, result.Revision, result.Version);
         if (!_firstResults.TryAdd(id, response))
         {
-            SimAssert.That(_firstResults[id] == response, $"the write {id} returned {_firstResults[id]}, and then {response}");
+            SimAssert.That(
+                _firstResults[id] == response,
+                $"the write {id} returned {_firstResults[id]}, and then {response}"
+            );
             world.Coverage.Hit("repeated write returned its first result");
         }
     }
@@ -187,7 +231,9 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
 
         public long Token { get; set; }
 
-        /// <summary>The highest fencing token of any write that succeeded before this client sent its request.</summary>
+        /// <summary>
+        /// The highest fencing token of any write that succeeded before this client sent its request.
+        /// </summary>
         public long FencedBefore { get; set; }
     }
 }

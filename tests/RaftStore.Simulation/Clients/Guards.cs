@@ -7,8 +7,10 @@ internal static class Guards
 {
     private static readonly WriteGuard None = new(OnceKey: null, Acknowledged: 0, Lock: null, Token: 0);
 
-    public static ReadOnlyMemory<byte> As(long account, ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out GuardedCommand guarded)
-        ? GuardedCommand.Encode(new(account), guarded.Inner.ToArray(), guarded.Guard) : GuardedCommand.Encode(new(account), command.ToArray());
+    public static ReadOnlyMemory<byte> As(long account, ReadOnlySpan<byte> command) =>
+        CommandLayout.TryRead(command, out GuardedCommand guarded)
+            ? GuardedCommand.Encode(new(account), guarded.Inner.ToArray(), guarded.Guard)
+            : GuardedCommand.Encode(new(account), command.ToArray());
 
     public static ReadOnlyMemory<byte> Once(string key, ReadOnlySpan<byte> command, long acknowledged = 0) =>
         Change(command, guard => guard with { OnceKey = key, Acknowledged = acknowledged });

@@ -4,13 +4,17 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Records the values that clients read at each revision. History never changes, so all reads of a key at the same revision must return the same value
-/// on every machine. Values corrupted by a fault are ignored.</summary>
+/// <summary>
+/// Records the values that clients read at each revision. History never changes, so all reads of a key at the same
+/// revision must return the same value on every machine. Values corrupted by a fault are ignored.
+/// </summary>
 internal sealed class HistoricalReadChecker
 {
     private readonly Dictionary<(string Key, long Revision), (long ModRevision, string? Value)> _seen = [];
 
-    /// <summary>Reads a key at a revision that is available in the view, and compares the value with all earlier reads.</summary>
+    /// <summary>
+    /// Reads a key at a revision that is available in the view, and compares the value with all earlier reads.
+    /// </summary>
     public void Read(KvView view, string key, long revision)
     {
         using KvReader reader = view.OpenReader();
@@ -21,7 +25,11 @@ internal sealed class HistoricalReadChecker
             return;
         }
 
-        ref (long, string?) seen = ref CollectionsMarshal.GetValueRefOrAddDefault(_seen, (key, revision), out bool wasSeen);
+        ref (long, string?) seen = ref CollectionsMarshal.GetValueRefOrAddDefault(
+            _seen,
+            (key, revision),
+            out bool wasSeen
+        );
         if (!wasSeen)
         {
             seen = now;

@@ -61,7 +61,9 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         return true;
     }
 
-    /// <summary>Called when the machine with this client's pending request has stopped. No response will come.</summary>
+    /// <summary>
+    /// Called when the machine with this client's pending request has stopped. No response will come.
+    /// </summary>
     public void MachineEnded()
     {
         if (_request!.Command is not null)
@@ -83,7 +85,10 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         }
 
         _isFinal = IsFinishing;
-        _request = !IsFinishing ? workload.DrawRequest(number, _seenRevision) : _finalResponses == 0 ? workload.LastWrite() : workload.LastRead();
+        _request =
+            !IsFinishing ? workload.DrawRequest(number, _seenRevision)
+            : _finalResponses == 0 ? workload.LastWrite()
+            : workload.LastRead();
         _begun = workload.History.Begin();
         _sentAt = workload.Operations.Now();
         _committedAtBegin = workload.Invariants.Model.Index;
@@ -93,7 +98,12 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         if (_machine.Admission is { } admission)
         {
             _isQueued = true;
-            admission.Admit(_flow, 1 + ((_request.Command?.Length ?? 0) / BytesPerSeat), RequestTimeoutMs * 3 / 4, permit => Submit(permit, deadlineMs));
+            admission.Admit(
+                _flow,
+                1 + ((_request.Command?.Length ?? 0) / BytesPerSeat),
+                RequestTimeoutMs * 3 / 4,
+                permit => Submit(permit, deadlineMs)
+            );
         }
         else
         {
@@ -144,7 +154,10 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         {
             case RequestKind.ReadAtLeast:
                 // The response may be stale, but never older than any revision that this client has already seen.
-                SimAssert.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was served at {revision}");
+                SimAssert.That(
+                    revision >= request.Revision,
+                    $"a read at revision {request.Revision} or later was served at {revision}"
+                );
                 _begun = request.Revision;
                 world.Coverage.Hit("read served at its minimum revision");
                 break;
@@ -164,7 +177,10 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         NoteRead(request.Key!, found ? item : null, revision);
         if (!IsExcused(found ? item : null))
         {
-            (long atRevision, long newest) = (request.Kind == RequestKind.Read ? -1 : revision, request.Kind == RequestKind.ReadAtLeast ? -1 : view.Revision);
+            (long atRevision, long newest) = (
+                request.Kind == RequestKind.Read ? -1 : revision,
+                request.Kind == RequestKind.ReadAtLeast ? -1 : view.Revision
+            );
             workload.Operations.Read(number, _sentAt, request.Key!, found ? item : null, atRevision, newest);
         }
 
@@ -192,7 +208,8 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
                 workload.Coordination.OnNoResponse(number, request);
                 return false;
             case WriteCertainty.NotApplied:
-                // Leave the rejected write out of the history. If a read later returns the rejected value, the linearizability check fails.
+                // Leave the rejected write out of the history. If a read later returns the rejected value, the
+                // linearizability check fails.
                 workload.Counts.WritesNotApplied++;
                 return false;
             case WriteCertainty.Unknown:
@@ -221,7 +238,10 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         {
             workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
         }
-        else if (request.Kind == RequestKind.Compact && result.Status is (KvStatus.Done or KvStatus.AlreadyCompacted or KvStatus.FutureRevision))
+        else if (
+            request.Kind == RequestKind.Compact
+            && result.Status is (KvStatus.Done or KvStatus.AlreadyCompacted or KvStatus.FutureRevision)
+        )
         {
             world.Coverage.Hit($"compaction ended as {result.Status}");
             workload.Compacted(result.Status == KvStatus.Done ? request.Revision : 0);
@@ -232,8 +252,8 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         }
         else if (result.Status == KvStatus.ConditionFailed)
         {
-            // When a condition fails, the item is returned without its value. If the key exists, the failed condition is verified only later, by the
-            // linearizability check.
+            // When a condition fails, the item is returned without its value. If the key exists, the failed condition
+            // is verified only later, by the linearizability check.
             if (result.Previous is null)
             {
                 NoteRead(request.Key!, null, result.Revision);
@@ -272,8 +292,11 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
 
     private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
-    private void CheckMayRespond(SimulatedRequest request)
-        => SimAssert.That(!_isQuarantined, $"{_machine!.Id} serves a request ({request.Kind}) that arrived while it was quarantined");
+    private void CheckMayRespond(SimulatedRequest request) =>
+        SimAssert.That(
+            !_isQuarantined,
+            $"{_machine!.Id} serves a request ({request.Kind}) that arrived while it was quarantined"
+        );
 
     private void NoteUnknown(SimulatedRequest request)
     {
@@ -295,5 +318,7 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
     }
 
     private static IEnumerable<string> KeysOf(SimulatedRequest request) =>
-        request.Kind != RequestKind.Write ? [] : request.Key is null ? Workload.AllKeys : [request.Key];
+        request.Kind != RequestKind.Write ? []
+        : request.Key is null ? Workload.AllKeys
+        : [request.Key];
 }

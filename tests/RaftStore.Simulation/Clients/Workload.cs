@@ -7,10 +7,15 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Clients that read and write a few keys through random machines, and record the responses. Each client sends one request at a time.</summary>
+/// <summary>
+/// Clients that read and write a few keys through random machines, and record the responses. Each client sends one
+/// request at a time.
+/// </summary>
 internal sealed class Workload
 {
-    /// <summary>A key that is written once and then only read, so that an injected corruption of its value is not overwritten.</summary>
+    /// <summary>
+    /// A key that is written once and then only read, so that an injected corruption of its value is not overwritten.
+    /// </summary>
     public const string LastingKey = "lasting";
 
     private const int MaxKeys = 8;
@@ -62,7 +67,8 @@ internal sealed class Workload
 
     public void Start()
     {
-        // If a request rate is set, use extra clients, so that the rate holds even while some clients wait for an unresponsive machine.
+        // If a request rate is set, use extra clients, so that the rate holds even while some clients wait for an
+        // unresponsive machine.
         int perMachine = _world.Profile.OperationsPerSecond == 0 ? ClientsPerMachine : 30 * ClientsPerMachine;
         int clients = _world.InitialMembers.Voters.Length * perMachine;
         for (int i = 0; i < clients; i++)
@@ -116,7 +122,8 @@ internal sealed class Workload
             return;
         }
 
-        // Poll the clients only if the machine has sent a response or received a request. A new request may complete immediately.
+        // Poll the clients only if the machine has sent a response or received a request. A new request may complete
+        // immediately.
         WaitingClients waiting = _waiting[machine.Number];
         long responses = machine.Replica!.ResponseCount;
         if (waiting.ResponsesSeen != responses)
@@ -140,8 +147,10 @@ internal sealed class Workload
     public long DrawRetryUs() => _random.Between(0, MaxThinkUs);
 
     /// <summary>Draws when a client starts its next request, in microseconds.</summary>
-    /// <param name="dueUs">The time at which the client's previous request was scheduled to start. If the run has a fixed request rate, a late response does
-    /// not delay the next request.</param>
+    /// <param name="dueUs">
+    /// The time at which the client's previous request was scheduled to start. If the run has a fixed request rate, a
+    /// late response does not delay the next request.
+    /// </param>
     public long DrawDueUs(long dueUs)
     {
         int perSecond = _world.Profile.OperationsPerSecond;
@@ -206,15 +215,22 @@ internal sealed class Workload
     /// <summary>Records that a client has seen the given revision.</summary>
     public void OnResponse(long revision) => _newestRevision = Math.Max(_newestRevision, revision);
 
-    /// <summary>Records that a response reported a compaction. All revisions below the given revision are compacted.</summary>
+    /// <summary>
+    /// Records that a response reported a compaction. All revisions below the given revision are compacted.
+    /// </summary>
     public void Compacted(long revision) => CompactedRevision = Math.Max(CompactedRevision, revision);
 
     /// <summary>Checks that a read cannot see revisions that were compacted before the read began.</summary>
-    public static void CheckCompacted(KvView view, long compactedRevision)
-        => SimAssert.That(view.CompactedRevision >= compactedRevision,
-            $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been acknowledged");
+    public static void CheckCompacted(KvView view, long compactedRevision) =>
+        SimAssert.That(
+            view.CompactedRevision >= compactedRevision,
+            $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been acknowledged"
+        );
 
-    /// <summary>Reads a key at the given revision and at a random uncompacted revision, and compares both values with earlier reads.</summary>
+    /// <summary>
+    /// Reads a key at the given revision and at a random uncompacted revision, and compares both values with earlier
+    /// reads.
+    /// </summary>
     public void Read(KvView view, string key, long revision)
     {
         _past.Read(view, key, revision);
@@ -231,33 +247,37 @@ internal sealed class Workload
         IReadOnlyList<string> violations = History.FindViolations();
         if (violations.Count > 0)
         {
-            throw new SimulationFailureException($"{violations.Count} responses contradict each other; the first: {violations[0]}");
+            throw new SimulationFailureException(
+                $"{violations.Count} responses contradict each other; the first: {violations[0]}"
+            );
         }
 
         Operations.Check();
     }
 
-    private SimulatedRequest DrawAboutLasting(long seenRevision) => _random.Below(4) switch
-    {
-        0 => SimulatedRequest.PutIfAbsent(LastingKey, NextValue()),
-        1 => SimulatedRequest.ReadAtLeast(LastingKey, seenRevision),
-        2 => SimulatedRequest.ReadPast(LastingKey, Math.Max(0, _newestRevision - _random.Below(10))),
-        _ => SimulatedRequest.Read(LastingKey),
-    };
+    private SimulatedRequest DrawAboutLasting(long seenRevision) =>
+        _random.Below(4) switch
+        {
+            0 => SimulatedRequest.PutIfAbsent(LastingKey, NextValue()),
+            1 => SimulatedRequest.ReadAtLeast(LastingKey, seenRevision),
+            2 => SimulatedRequest.ReadPast(LastingKey, Math.Max(0, _newestRevision - _random.Below(10))),
+            _ => SimulatedRequest.Read(LastingKey),
+        };
 
     private static string KeyName(int number) => Keys[number];
 
     // Value lengths vary widely, so that the sizes of batches and snapshots vary too.
-    private string NextValue()
-        => $"value{++_values}".PadRight(_random.OneIn(20) ? 2000 : 12 + _random.Below(80), '.');
+    private string NextValue() => $"value{++_values}".PadRight(_random.OneIn(20) ? 2000 : 12 + _random.Below(80), '.');
 
     /// <summary>The clients that wait for one machine.</summary>
     private sealed class WaitingClients
     {
         public List<SimulatedClient> Clients { get; } = [];
 
-        /// <summary>How many responses the machine had sent when its clients were last polled. A new request sets this property to -1, so that the clients are
-        /// polled again.</summary>
+        /// <summary>
+        /// How many responses the machine had sent when its clients were last polled. A new request sets this property
+        /// to -1, so that the clients are polled again.
+        /// </summary>
         public long ResponsesSeen { get; set; } = -1;
     }
 }

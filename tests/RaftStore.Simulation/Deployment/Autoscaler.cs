@@ -3,7 +3,9 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>Deletes machines, and starts a new one in the same zone for each that is gone. It never sends the cluster a request.</summary>
+/// <summary>
+/// Deletes machines, and starts a new one in the same zone for each that is gone. It never sends the cluster a request.
+/// </summary>
 internal sealed class Autoscaler(DeployedCluster cluster)
 {
     private readonly RandomStream _random = new(cluster.World.Seed, "autoscaler");
@@ -18,7 +20,9 @@ internal sealed class Autoscaler(DeployedCluster cluster)
     /// <summary>Deletes any member's machine, unless the cluster would then have lost its majority for good.</summary>
     public void DeleteOne()
     {
-        _deleted.RemoveAll(id => cluster.Nodes.Any(node => node.Machine.Replica?.Status.AppliedConfiguration.WasRemoved(id) == true));
+        _deleted.RemoveAll(id =>
+            cluster.Nodes.Any(node => node.Machine.Replica?.Status.AppliedConfiguration.WasRemoved(id) == true)
+        );
         DeployedNode victim = cluster.Nodes[_random.Below(cluster.Nodes.Count)];
         if (_deleted.Count < World.Profile.Machines / 2 && victim.Machine.MayRun)
         {
@@ -29,7 +33,9 @@ internal sealed class Autoscaler(DeployedCluster cluster)
         }
     }
 
-    /// <summary>Replaces a node that has stopped because it was removed, for example after it was cut off for too long.</summary>
+    /// <summary>
+    /// Replaces a node that has stopped because it was removed, for example after it was cut off for too long.
+    /// </summary>
     public void OnEnded(SimulatedMachine machine)
     {
         if (machine.HasLeft)

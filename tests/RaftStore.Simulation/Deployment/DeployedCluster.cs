@@ -7,7 +7,9 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>A cluster whose nodes find each other by address, and its operator, who replaces a node whose directory was refused.</summary>
+/// <summary>
+/// A cluster whose nodes find each other by address, and its operator, who replaces a node whose directory was refused.
+/// </summary>
 internal sealed class DeployedCluster
 {
     private readonly RandomStream _random;
@@ -20,7 +22,12 @@ internal sealed class DeployedCluster
         _random = new RandomStream(world.Seed, "deployment");
         Rules = new DeploymentInvariants(this);
         UsesDiscovery = _random.OneIn(2);
-        _originals = [.. Enumerable.Range(0, world.Profile.Machines).Select(_ => new DeployedNode(this, world.AddMachine(), isCopy: false))];
+        _originals =
+        [
+            .. Enumerable
+                .Range(0, world.Profile.Machines)
+                .Select(_ => new DeployedNode(this, world.AddMachine(), isCopy: false)),
+        ];
         _nodes.AddRange(Originals);
         world.Deployment = this;
         world.Started += machine => Rules.Started(machine.Deployed!);
@@ -49,12 +56,19 @@ internal sealed class DeployedCluster
     /// <summary>Starts the nodes. All disks are empty, except that the first may hold a restored backup.</summary>
     public void Deploy()
     {
-        World.Trace.Print($"a new cluster of {Originals.Count} starts with {(UsesDiscovery ? "--discover" : "--cluster")}");
+        World.Trace.Print(
+            $"a new cluster of {Originals.Count} starts with {(UsesDiscovery ? "--discover" : "--cluster")}"
+        );
         if (_random.OneIn(3))
         {
             DeployedNode first = Originals[0];
-            new RestoredCluster(new ClusterId(World.Seed | 1), first.Name, first.Address, Index: 10, Revision: 10)
-                .Write(first.Machine.Disk, SimulatedMachine.DataPath, new KvStore(), term: 1);
+            new RestoredCluster(
+                new ClusterId(World.Seed | 1),
+                first.Name,
+                first.Address,
+                Index: 10,
+                Revision: 10
+            ).Write(first.Machine.Disk, SimulatedMachine.DataPath, new KvStore(), term: 1);
             World.Trace.Print($"a backup is restored into {first}");
             World.Coverage.Hit("empty nodes started beside a restored one");
         }
@@ -101,7 +115,9 @@ internal sealed class DeployedCluster
     public void OnReceived(NodeId sender, NodeId receiver) => Received?.Invoke(sender, receiver);
 
     /// <summary>Called when a node has learned that its directory is an older copy.</summary>
-    /// <param name="hasDiskFailed">True if a fault of the disk may have kept the node from marking its directory.</param>
+    /// <param name="hasDiskFailed">
+    /// True if a fault of the disk may have kept the node from marking its directory.
+    /// </param>
     public void OnRefused(DeployedNode node, Exception finding, bool hasDiskFailed)
     {
         Rules.Refused(node, finding, hasDiskFailed);
@@ -113,11 +129,15 @@ internal sealed class DeployedCluster
 
     public bool Reaches(DeployedNode from, DeployedNode to) => !World.Network.IsCut(from.Key, to.Key);
 
-    /// <summary>True if a connection to the address times out. If only the process is down, the connection is refused at once.</summary>
-    public bool IsSilent(DeployedNode from, string address) => NodeAt(address) is not { } node || !Reaches(from, node) || node.Machine.IsPaused;
+    /// <summary>
+    /// True if a connection to the address times out. If only the process is down, the connection is refused at once.
+    /// </summary>
+    public bool IsSilent(DeployedNode from, string address) =>
+        NodeAt(address) is not { } node || !Reaches(from, node) || node.Machine.IsPaused;
 
     /// <summary>The process that responds at an address now; null if there is none.</summary>
-    public NodeProcess? ResponderAt(DeployedNode from, string address) => IsSilent(from, address) ? null : NodeAt(address)!.Process;
+    public NodeProcess? ResponderAt(DeployedNode from, string address) =>
+        IsSilent(from, address) ? null : NodeAt(address)!.Process;
 
     public void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
     {
@@ -127,29 +147,39 @@ internal sealed class DeployedCluster
 
     // One address has several spellings.
     private DeployedNode? NodeAt(string address) =>
-        HostPort.TryParse(address, out HostPort parsed) && $"{parsed}" is var text ? _nodes.Find(node => node.Address == text) : null;
+        HostPort.TryParse(address, out HostPort parsed) && $"{parsed}" is var text
+            ? _nodes.Find(node => node.Address == text)
+            : null;
 
-    /// <summary>Replaces a member after a while, through any node that responds. Tries until the cluster has agreed.</summary>
-    private void ReplaceLater(DeployedNode node, SimulatedMachine refused) => World.Events.After(_random.Between(1_000_000, 5_000_000), () =>
-    {
-        if (node.Machine != refused)
+    /// <summary>
+    /// Replaces a member after a while, through any node that responds. Tries until the cluster has agreed.
+    /// </summary>
+    private void ReplaceLater(DeployedNode node, SimulatedMachine refused) =>
+        World.Events.After(_random.Between(1_000_000, 5_000_000), () =>
         {
-            return;
-        }
-
-        ReplaceLater(node, refused);
-        if (Originals[_random.Below(Originals.Count)].Process is { Transport: not null } asked)
-        {
-            asked.Start(async () =>
+            if (node.Machine != refused)
             {
-                MemberChangeOutcome outcome = await asked.AddMemberAsync(new AddMemberRequest(node.Name, node.Address, node.ClientAddress), refused.Id);
-                World.Trace.Print($"an operator asks {asked.Node} to replace {node}: {outcome.Problem?.Detail ?? "done"}");
-                if (outcome.Problem is null && node.Machine == refused)
+                return;
+            }
+
+            ReplaceLater(node, refused);
+            if (Originals[_random.Below(Originals.Count)].Process is { Transport: not null } asked)
+            {
+                asked.Start(async () =>
                 {
-                    World.Coverage.Hit("refused node replaced");
-                    node.Wipe();
-                }
-            });
-        }
-    });
+                    MemberChangeOutcome outcome = await asked.AddMemberAsync(
+                        new AddMemberRequest(node.Name, node.Address, node.ClientAddress),
+                        refused.Id
+                    );
+                    World.Trace.Print(
+                        $"an operator asks {asked.Node} to replace {node}: {outcome.Problem?.Detail ?? "done"}"
+                    );
+                    if (outcome.Problem is null && node.Machine == refused)
+                    {
+                        World.Coverage.Hit("refused node replaced");
+                        node.Wipe();
+                    }
+                });
+            }
+        });
 }

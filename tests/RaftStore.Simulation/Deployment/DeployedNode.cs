@@ -3,7 +3,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>A node as its operator sees it: a name, an address, a machine, and a supervisor that restarts the process whenever it exits.</summary>
+/// <summary>
+/// A node as its operator sees it: a name, an address, a machine, and a supervisor that restarts the process whenever
+/// it exits.
+/// </summary>
 internal sealed class DeployedNode
 {
     private readonly DeployedCluster _cluster;
@@ -34,7 +37,9 @@ internal sealed class DeployedNode
     /// <summary>True if the machine is a clone of another.</summary>
     public bool IsCopy { get; }
 
-    /// <summary>The nodes in this node's <c>--cluster</c> or DNS name. Each start reads their current addresses.</summary>
+    /// <summary>
+    /// The nodes in this node's <c>--cluster</c> or DNS name. Each start reads their current addresses.
+    /// </summary>
     public IReadOnlyList<DeployedNode> Group { get; set; } = [];
 
     /// <summary>The running process, or null.</summary>
@@ -67,8 +72,12 @@ internal sealed class DeployedNode
         });
     }
 
-    /// <summary>True for an exception that an operator's mistake may cause. Copies from different times may contradict each other.</summary>
-    public bool Expects(Exception exception) => exception is LostEntriesException || (exception is RaftInvariantException && IsCopy);
+    /// <summary>
+    /// True for an exception that an operator's mistake may cause. Copies from different times may contradict each
+    /// other.
+    /// </summary>
+    public bool Expects(Exception exception) =>
+        exception is LostEntriesException || (exception is RaftInvariantException && IsCopy);
 
     /// <summary>Ends the process after an exception that it <see cref="Expects"/>.</summary>
     public void Exit(Exception exception)

@@ -4,8 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>What a cluster promises its operator, whatever happens to disks and addresses. The promises end when an older copy takes part that no node could
-/// have recognized. This class also decides when that has happened.</summary>
+/// <summary>
+/// What a cluster promises its operator, whatever happens to disks and addresses. The promises end when an older copy
+/// takes part that no node could have recognized. This class also decides when that has happened.
+/// </summary>
 internal sealed class DeploymentInvariants(DeployedCluster cluster)
 {
     private readonly List<byte[]> _acknowledged = [];
@@ -23,7 +25,10 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
     /// <summary>How many writes the originals have acknowledged.</summary>
     public int AcknowledgedCount => _acknowledged.Count;
 
-    /// <summary>Records a write that an original has applied. That node must also have every write that was acknowledged before this one was sent.</summary>
+    /// <summary>
+    /// Records a write that an original has applied. That node must also have every write that was acknowledged before
+    /// this one was sent.
+    /// </summary>
     public void Acknowledged(DeployedNode node, byte[] key, int earlierCount)
     {
         CheckWrites(node, earlierCount);
@@ -32,13 +37,22 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
 
     /// <summary>Call this while the machine still runs, just before its disk is rolled back.</summary>
     public void RollsBack(SimulatedMachine machine) =>
-        _rolledBack[machine] = new LostState(machine.Replica!.Core.Term, machine.Replica.Core.LastEntry.Index, VoteAtStart: default);
+        _rolledBack[machine] = new LostState(
+            machine.Replica!.Core.Term,
+            machine.Replica.Core.LastEntry.Index,
+            VoteAtStart: default
+        );
 
     /// <summary>Called when a node has learned that its directory is an older copy.</summary>
-    /// <param name="hasDiskFailed">True if a fault of the disk may have kept the node from marking its directory.</param>
+    /// <param name="hasDiskFailed">
+    /// True if a fault of the disk may have kept the node from marking its directory.
+    /// </param>
     public void Refused(DeployedNode node, Exception finding, bool hasDiskFailed)
     {
-        SimAssert.That(node.IsCopy || _rolledBack.ContainsKey(node.Machine), $"{node} stops although nobody touched its disk: {finding.Message}");
+        SimAssert.That(
+            node.IsCopy || _rolledBack.ContainsKey(node.Machine),
+            $"{node} stops although nobody touched its disk: {finding.Message}"
+        );
         if (!hasDiskFailed)
         {
             _refused.Add(node.Machine);
@@ -49,15 +63,20 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
 
     public void Started(DeployedNode node)
     {
-        SimAssert.That(!_refused.Contains(node.Machine), $"{node} runs with a directory that was refused as an older copy");
+        SimAssert.That(
+            !_refused.Contains(node.Machine),
+            $"{node} runs with a directory that was refused as an older copy"
+        );
         if (_rolledBack.TryGetValue(node.Machine, out LostState lost))
         {
             _rolledBack[node.Machine] = lost with { VoteAtStart = node.Machine.Replica!.Core.HardState };
         }
     }
 
-    /// <summary>A node that has forgotten entries and votes breaks Raft's assumptions as soon as it votes, or follows a leader of a term that it had
-    /// left.</summary>
+    /// <summary>
+    /// A node that has forgotten entries and votes breaks Raft's assumptions as soon as it votes, or follows a leader
+    /// of a term that it had left.
+    /// </summary>
     public void AfterIteration(DeployedNode node)
     {
         // Clones, swapped addresses and new machines all belong to the one cluster.
@@ -73,11 +92,17 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
 
         Replica replica = node.Machine.Replica!;
         HardState vote = replica.Core.HardState;
-        if ((vote != lost.VoteAtStart && !vote.VotedFor.IsNone) || (!replica.Core.Leader.IsNone && vote.Term < lost.Term))
+        if (
+            (vote != lost.VoteAtStart && !vote.VotedFor.IsNone)
+            || (!replica.Core.Leader.IsNone && vote.Term < lost.Term)
+        )
         {
             Exclusion ??= $"{node} takes part with an older copy of its disk, which no leader has noticed";
         }
-        else if (vote.Term >= lost.Term && Math.Min(replica.Core.CommitIndex, replica.Core.DurableIndex) >= lost.LastIndex)
+        else if (
+            vote.Term >= lost.Term
+            && Math.Min(replica.Core.CommitIndex, replica.Core.DurableIndex) >= lost.LastIndex
+        )
         {
             _rolledBack.Remove(node.Machine);
         }
@@ -89,29 +114,46 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
         cluster.World.Coverage.Hit("second process of a member refused");
     }
 
-    /// <summary>Called when a process has accepted another. A copy looks like a move if its original does not respond, unless the copy was refused
-    /// before.</summary>
+    /// <summary>
+    /// Called when a process has accepted another. A copy looks like a move if its original does not respond, unless
+    /// the copy was refused before.
+    /// </summary>
     /// <param name="listed">The other's entry in the member list; null if it has none.</param>
     public void Admitted(NodeProcess by, ulong process, Member? listed)
     {
-        if (by.Node.IsCopy || _isCopyWronglyAdmitted || cluster.Nodes.First(node => node.Process?.Incarnation == process) is not { IsCopy: true } copy)
+        if (
+            by.Node.IsCopy
+            || _isCopyWronglyAdmitted
+            || cluster.Nodes.First(node => node.Process?.Incarnation == process) is not { IsCopy: true } copy
+        )
         {
             return;
         }
 
         // If the copy should have been refused, the run goes on, and the other rules show the harm.
-        _isCopyWronglyAdmitted = _duplicates.Contains((by.Incarnation, process))
-            || (listed is not null && cluster.ResponderAt(by.Node, listed.PeerAddress) is { Node.IsCopy: false } original && original.Id == listed.Id);
+        _isCopyWronglyAdmitted =
+            _duplicates.Contains((by.Incarnation, process))
+            || (
+                listed is not null
+                && cluster.ResponderAt(by.Node, listed.PeerAddress) is { Node.IsCopy: false } original
+                && original.Id == listed.Id
+            );
         Exclusion ??= _isCopyWronglyAdmitted ? null : $"{by.Node} takes {copy} for a member that has moved";
     }
 
-    /// <summary>What the cluster lacks, in a few words; empty if every node is a voter, is listed with its real addresses, and has the same state.</summary>
+    /// <summary>
+    /// What the cluster lacks, in a few words; empty if every node is a voter, is listed with its real addresses, and
+    /// has the same state.
+    /// </summary>
     public string FindUnsettled()
     {
         KvView? first = null;
         foreach (DeployedNode node in cluster.Originals)
         {
-            if (node.Machine.Replica is not { View: { } view, Status: { Divergence: null, Leader.IsNone: false } status })
+            if (
+                node.Machine.Replica
+                is not { View: { } view, Status: { Divergence: null, Leader.IsNone: false } status }
+            )
             {
                 return $"{node} does not serve";
             }
@@ -123,13 +165,20 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
             }
 
             Member entry = members.Find(status.Id)!;
-            if (entry.PeerAddress != node.Address || (entry.ClientAddress.Length > 0 && entry.ClientAddress != node.ClientAddress))
+            if (
+                entry.PeerAddress != node.Address
+                || (entry.ClientAddress.Length > 0 && entry.ClientAddress != node.ClientAddress)
+            )
             {
                 return $"{node} is listed with the addresses {entry.PeerAddress} and '{entry.ClientAddress}'";
             }
 
             first ??= view;
-            if (view.AppliedIndex != first.AppliedIndex || view.Hash != first.Hash || view.AppliedIndex < status.DurableIndex)
+            if (
+                view.AppliedIndex != first.AppliedIndex
+                || view.Hash != first.Hash
+                || view.AppliedIndex < status.DurableIndex
+            )
             {
                 return $"{node} differs from the first node";
             }
@@ -145,7 +194,9 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
         foreach (byte[] key in _acknowledged.Take(count))
         {
             SimAssert.That(
-                reader?.TryGet(key, reader.View.Revision, out _) != false, $"{node} has lost the acknowledged write of {Encoding.ASCII.GetString(key)}");
+                reader?.TryGet(key, reader.View.Revision, out _) != false,
+                $"{node} has lost the acknowledged write of {Encoding.ASCII.GetString(key)}"
+            );
         }
     }
 

@@ -13,22 +13,36 @@ using RaftStore.Simulation.Membership;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>Replaces DNS and the short connections of one process: probes, the bootstrap, and requests to join.</summary>
+/// <summary>
+/// Replaces DNS and the short connections of one process: probes, the bootstrap, and requests to join.
+/// </summary>
 internal sealed class DeploymentNetwork(DeployedCluster cluster, NodeProcess caller) : IBootstrapNetwork
 {
     private const string NoResponse = "nobody responds";
 
-    public Task<string[]> ResolveAsync(DiscoveryTarget target) => Task.FromResult(caller.Node.Group.Select(node => node.Address).ToArray());
+    public Task<string[]> ResolveAsync(DiscoveryTarget target) =>
+        Task.FromResult(caller.Node.Group.Select(node => node.Address).ToArray());
 
-    public async Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs) => await ReachAsync(address, timeoutMs) is { } asked
-        ? new PeerProbeResult(ProbeResponse.Parse(asked.Welcome(HandshakeRules.CreateProbe(asker), caller.Node)), "") : new PeerProbeResult(null, NoResponse);
+    public async Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs) =>
+        await ReachAsync(address, timeoutMs) is { } asked
+            ? new PeerProbeResult(
+                ProbeResponse.Parse(asked.Welcome(HandshakeRules.CreateProbe(asker), caller.Node)),
+                ""
+            )
+            : new PeerProbeResult(null, NoResponse);
 
-    public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) => throw new NotSupportedException("No simulated member runs with --join.");
+    public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) =>
+        throw new NotSupportedException("No simulated member runs with --join.");
 
     public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) =>
         Task.FromResult<IBootstrapConnection>(new Connection(this, caller.Node, address));
 
-    public async Task<(HttpStatusCode Status, string Body)> PostAsync(string url, byte[] json, int timeoutMs, CancellationToken cancellationToken)
+    public async Task<(HttpStatusCode Status, string Body)> PostAsync(
+        string url,
+        byte[] json,
+        int timeoutMs,
+        CancellationToken cancellationToken
+    )
     {
         if (await ReachAsync(new Uri(url).Authority, timeoutMs) is not { Transport: not null } asked)
         {
@@ -37,7 +51,8 @@ internal sealed class DeploymentNetwork(DeployedCluster cluster, NodeProcess cal
 
         try
         {
-            MemberChangeOutcome outcome = await asked.AddMemberAsync(JsonSerializer.Deserialize(json, ApiJson.Default.AddMemberRequest)!, NodeId.None)
+            MemberChangeOutcome outcome = await asked
+                .AddMemberAsync(JsonSerializer.Deserialize(json, ApiJson.Default.AddMemberRequest)!, NodeId.None)
                 .WaitAsync(TimeSpan.FromMilliseconds(timeoutMs), caller.Time, cancellationToken);
             return SimulatedJoinEndpoint.ResponseTo(outcome, asked.Cluster);
         }
@@ -62,12 +77,15 @@ internal sealed class DeploymentNetwork(DeployedCluster cluster, NodeProcess cal
 
         public async Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs)
         {
-            NodeProcess asked = await network.ReachAsync(address, timeoutMs) ?? throw new HandshakeException(NoResponse);
+            NodeProcess asked = await network.ReachAsync(address, timeoutMs)
+                ?? throw new HandshakeException(NoResponse);
             ObjectDisposedException.ThrowIf(_isClosed, this);
             if (_accepted is not { } accepted)
             {
                 _accepted = (asked, asked.Bootstrap);
-                return ProtobufMessages.Encode(asked.Welcome(ProtobufMessages.TryParse<HandshakeRequest>(message)!, from));
+                return ProtobufMessages.Encode(
+                    asked.Welcome(ProtobufMessages.TryParse<HandshakeRequest>(message)!, from)
+                );
             }
 
             // A process that has restarted no longer knows the connection.

@@ -3,7 +3,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>Writes a new key through any node. Clients write through the copies too, but only the originals' acknowledgements count.</summary>
+/// <summary>
+/// Writes a new key through any node. Clients write through the copies too, but only the originals' acknowledgements
+/// count.
+/// </summary>
 internal sealed class DeploymentWriter(DeployedCluster cluster)
 {
     private const long TimeoutMs = 3_000;
@@ -19,7 +22,10 @@ internal sealed class DeploymentWriter(DeployedCluster cluster)
             int earlierCount = cluster.Rules.AcknowledgedCount;
             process.Start(async () =>
             {
-                WriteOutcome outcome = await replica.WriteAsync(PutCommand.Encode(key, key), process.Clock.NowMs + TimeoutMs);
+                WriteOutcome outcome = await replica.WriteAsync(
+                    PutCommand.Encode(key, key),
+                    process.Clock.NowMs + TimeoutMs
+                );
                 if (outcome.Certainty == WriteCertainty.Applied && !process.Node.IsCopy)
                 {
                     cluster.Rules.Acknowledged(process.Node, key, earlierCount);

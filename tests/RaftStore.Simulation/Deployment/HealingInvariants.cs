@@ -4,10 +4,16 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>What a cluster promises while it changes its own members. Who was in touch with whom is judged by the frames that really arrived.</summary>
+/// <summary>
+/// What a cluster promises while it changes its own members. Who was in touch with whom is judged by the frames that
+/// really arrived.
+/// </summary>
 internal sealed class HealingInvariants(DeployedCluster cluster)
 {
-    /// <summary>Two members are in touch if frames pass in both directions in each of <see cref="SlotsInTouch"/> successive slots of this length.</summary>
+    /// <summary>
+    /// Two members are in touch if frames pass in both directions in each of <see cref="SlotsInTouch"/> successive
+    /// slots of this length.
+    /// </summary>
     private const long SlotMs = 500;
 
     private const int SlotsInTouch = 3;
@@ -20,7 +26,8 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
 
     private SimulatedWorld World => cluster.World;
 
-    public void Received(NodeId sender, NodeId receiver) => _frames.Add((sender, receiver, World.Events.NowMs / SlotMs));
+    public void Received(NodeId sender, NodeId receiver) =>
+        _frames.Add((sender, receiver, World.Events.NowMs / SlotMs));
 
     /// <summary>Checks each change that a leader starts.</summary>
     public void AfterIteration(SimulatedMachine machine)
@@ -40,16 +47,23 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
 
         World.Trace.Print($"{machine.Id} changes the members to {ConfigurationInvariants.Describe(now)}");
         CheckFailuresSurvived(before, now);
-        foreach (Member leaving in before.Members.Where(member => !now.KeepsVote(member.Id) && !now.IsLearner(member.Id)))
+        foreach (
+            Member leaving in before.Members.Where(member => !now.KeepsVote(member.Id) && !now.IsLearner(member.Id))
+        )
         {
             World.Coverage.Hit(before.IsVoter(leaving.Id) ? "dead voter replaced by a spare" : "dead spare removed");
             int lost = before.VoterIds.Count(voter => voter != leaving.Id && !WereInTouch(voter, leaving.Id));
-            SimAssert.That(lost > 1, $"{leaving.Id} is removed, although only {lost} of the voters lost touch with it for the grace period");
+            SimAssert.That(
+                lost > 1,
+                $"{leaving.Id} is removed, although only {lost} of the voters lost touch with it for the grace period"
+            );
         }
     }
 
-    /// <summary>What the cluster lacks, in a few words; empty if its members are exactly the machines that exist, the original number of them vote, and all
-    /// have the same state.</summary>
+    /// <summary>
+    /// What the cluster lacks, in a few words; empty if its members are exactly the machines that exist, the original
+    /// number of them vote, and all have the same state.
+    /// </summary>
     public string FindUnsettled()
     {
         KvView? first = null;
@@ -61,14 +75,22 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
             }
 
             Configuration members = status.AppliedConfiguration;
-            if (members.IsJoint || members.Voters.Length != World.Profile.Machines || members.Members.Length != cluster.Nodes.Count
-                || !members.IsMember(status.Id))
+            if (
+                members.IsJoint
+                || members.Voters.Length != World.Profile.Machines
+                || members.Members.Length != cluster.Nodes.Count
+                || !members.IsMember(status.Id)
+            )
             {
                 return $"{node} has {ConfigurationInvariants.Describe(members)}, but there are {cluster.Nodes.Count} machines";
             }
 
             first ??= view;
-            if (view.AppliedIndex != first.AppliedIndex || view.Hash != first.Hash || view.AppliedIndex < status.DurableIndex)
+            if (
+                view.AppliedIndex != first.AppliedIndex
+                || view.Hash != first.Hash
+                || view.AppliedIndex < status.DurableIndex
+            )
             {
                 return $"{node} differs from the first node";
             }
@@ -79,13 +101,20 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
 
     private void CheckFailuresSurvived(Configuration before, Configuration now)
     {
-        SimAssert.That(now.Voters.Length == World.Profile.Machines, $"a cluster of {World.Profile.Machines} changes to {now.Voters.Length} voters");
+        SimAssert.That(
+            now.Voters.Length == World.Profile.Machines,
+            $"a cluster of {World.Profile.Machines} changes to {now.Voters.Length} voters"
+        );
         foreach (string zone in now.Voters.Select(voter => voter.Zone))
         {
-            SimAssert.That(Survives(now, zone) || !Survives(before, zone), $"after a replacement, the cluster no longer survives the loss of zone {zone}");
+            SimAssert.That(
+                Survives(now, zone) || !Survives(before, zone),
+                $"after a replacement, the cluster no longer survives the loss of zone {zone}"
+            );
         }
 
-        static bool Survives(Configuration members, string zone) => 2 * members.Voters.Count(voter => voter.Zone == zone) < members.Voters.Length;
+        static bool Survives(Configuration members, string zone) =>
+            2 * members.Voters.Count(voter => voter.Zone == zone) < members.Voters.Length;
     }
 
     private bool WereInTouch(NodeId one, NodeId other)
@@ -95,7 +124,8 @@ internal sealed class HealingInvariants(DeployedCluster cluster)
         int successive = 0;
         for (long slot = firstSlot; slot < endSlot && successive < SlotsInTouch; slot++)
         {
-            successive = _frames.Contains((one, other, slot)) && _frames.Contains((other, one, slot)) ? successive + 1 : 0;
+            successive =
+                _frames.Contains((one, other, slot)) && _frames.Contains((other, one, slot)) ? successive + 1 : 0;
         }
 
         return successive == SlotsInTouch;

@@ -17,7 +17,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>One run of a node's program. It connects the same production classes as <see cref="NodeHost"/>, on simulated sockets.</summary>
+/// <summary>
+/// One run of a node's program. It connects the same production classes as <see cref="NodeHost"/>, on simulated
+/// sockets.
+/// </summary>
 internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
 {
     private readonly DeployedCluster _cluster;
@@ -33,9 +36,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     private ForeignNodeFinder? _foreignNodes;
 
     public NodeProcess(DeployedCluster cluster, DeployedNode node)
-        : this(cluster, node, SettingsOf(cluster, node), new ProcessClock(cluster.World, node.Machine))
-    {
-    }
+        : this(cluster, node, SettingsOf(cluster, node), new ProcessClock(cluster.World, node.Machine)) { }
 
     private NodeProcess(DeployedCluster cluster, DeployedNode node, ServerSettings settings, ProcessClock clock)
         : base(settings, clock)
@@ -44,7 +45,10 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         Node = node;
         _settings = settings;
         _clock = clock;
-        _random = new RandomStream(cluster.World.Seed, $"process of machine {node.Machine.Number} from {cluster.World.Events.NowUs}");
+        _random = new RandomStream(
+            cluster.World.Seed,
+            $"process of machine {node.Machine.Number} from {cluster.World.Events.NowUs}"
+        );
         _scheduler = new VirtualScheduler(clock, _random);
         _network = new DeploymentNetwork(cluster, this);
         _members = new MemberService(this, new Authorizer(this), settings);
@@ -72,38 +76,67 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     protected override StartedNode? Started => _started;
 
     /// <summary>Opens the data directory, and runs the node or looks for its cluster.</summary>
-    public void Boot() => _scheduler.Run(() =>
-    {
-        try
+    public void Boot() =>
+        _scheduler.Run(() =>
         {
-            _directory = Node.Machine.Disk.OpenDataDirectory(SimulatedMachine.DataPath);
-            OlderCopyGuard.Check(_directory, _settings);
-            PeerNetwork peers = new(Limits, new PeerSockets(new PeerCounterCollector()), this) { Incarnation = Incarnation };
-            Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(member => (member.Name, member.PeerAddress)));
-            BootstrapEnvironment environment = new(_network, peers, Supervisor, _random.NextBits);
-            _bootstrapper = new Bootstrapper(_settings, _directory, _directory.Identity, initialMembers, environment, this, formed => Run(formed, environment));
-            if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
+            try
             {
-                Run(identity, environment);
-            }
+                _directory = Node.Machine.Disk.OpenDataDirectory(SimulatedMachine.DataPath);
+                OlderCopyGuard.Check(_directory, _settings);
+                PeerNetwork peers = new(Limits, new PeerSockets(new PeerCounterCollector()), this)
+                {
+                    Incarnation = Incarnation,
+                };
+                Configuration initialMembers = InitialCluster.Create(
+                    _settings.InitialMembers.Select(member => (member.Name, member.PeerAddress))
+                );
+                BootstrapEnvironment environment = new(_network, peers, Supervisor, _random.NextBits);
+                _bootstrapper = new Bootstrapper(
+                    _settings,
+                    _directory,
+                    _directory.Identity,
+                    initialMembers,
+                    environment,
+                    this,
+                    formed => Run(formed, environment)
+                );
+                if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
+                {
+                    Run(identity, environment);
+                }
 
-            if (!_clock.HasEnded)
-            {
-                _bootstrapper.Begin();
+                if (!_clock.HasEnded)
+                {
+                    _bootstrapper.Begin();
+                }
             }
-        }
-        catch (DataDirectoryException refusal)
-        {
-            Fail(refusal);
-        }
-    });
+            catch (DataDirectoryException refusal)
+            {
+                Fail(refusal);
+            }
+        });
 
     /// <summary>Creates the replica and its transport, once the machine has read its disk.</summary>
     public Replica CreateReplica(NodeOptions options, NodeInitialState start)
     {
         NodeIdentity identity = Node.Machine.Identity!;
-        PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, _settings.Advertise, _settings.PeerAdvertise) { Incarnation = Incarnation };
-        Transport = new SimulatedPeerTransport(_cluster, this, self, new PeerDirectory(self, _bootstrapper!.AddressesToTry), _random);
+        PeerIdentity self = new(
+            identity.Cluster,
+            identity.Node,
+            identity.Name,
+            _settings.Advertise,
+            _settings.PeerAdvertise
+        )
+        {
+            Incarnation = Incarnation,
+        };
+        Transport = new SimulatedPeerTransport(
+            _cluster,
+            this,
+            self,
+            new PeerDirectory(self, _bootstrapper!.AddressesToTry),
+            _random
+        );
         _started = new StartedNode(identity, new Replica(options with { Time = Time }, start, Transport), Clock.NowMs);
         return _started.Replica;
     }
@@ -120,23 +153,32 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     }
 
     /// <summary>Responds to a handshake on the peer port.</summary>
-    public HandshakeResponse Welcome(HandshakeRequest request, DeployedNode from) => Call(() =>
-    {
-        PeerAcceptor acceptor = _bootstrapper!.Acceptor;
-        HandshakeResponse response = acceptor.Welcome(request, Transport, canBootstrap: Bootstrap is not null);
-        return response.Refusal != HandshakeRefusal.None || request.Channel is HandshakeChannel.Probe or HandshakeChannel.Bootstrap
-            ? response : acceptor.Admit(request, response, Transport!, from.Address);
-    });
+    public HandshakeResponse Welcome(HandshakeRequest request, DeployedNode from) =>
+        Call(() =>
+        {
+            PeerAcceptor acceptor = _bootstrapper!.Acceptor;
+            HandshakeResponse response = acceptor.Welcome(request, Transport, canBootstrap: Bootstrap is not null);
+            return
+                response.Refusal != HandshakeRefusal.None
+                || request.Channel is HandshakeChannel.Probe or HandshakeChannel.Bootstrap
+                ? response
+                : acceptor.Admit(request, response, Transport!, from.Address);
+        });
 
     /// <summary>Handles a request for a new member. The task never completes if this process ends first.</summary>
     public Task<MemberChangeOutcome> AddMemberAsync(AddMemberRequest request, NodeId replaces)
     {
         TaskCompletionSource<MemberChangeOutcome> outcome = new();
-        Start(async () => outcome.SetResult(await _members.AddOrJoinAsync(new(default, RequiredPermission.Members), request, replaces, force: false)));
+        Start(async () =>
+            outcome.SetResult(
+                await _members.AddOrJoinAsync(new(default, RequiredPermission.Members), request, replaces, force: false)
+            )
+        );
         return outcome.Task;
     }
 
-    public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) => _network.ProbeAsync(Transport!.Self, peer, timeoutMs);
+    public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
+        _network.ProbeAsync(Transport!.Self, peer, timeoutMs);
 
     public override void Fail(Exception exception)
     {
@@ -165,8 +207,13 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         _directory?.Dispose();
     }
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-        _cluster.World.Trace.Print($"{Node}: {formatter(state, exception)}");
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    ) => _cluster.World.Trace.Print($"{Node}: {formatter(state, exception)}");
 
     public bool IsEnabled(LogLevel logLevel) => true;
 
@@ -183,7 +230,10 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
             Advertise = node.ClientAddress,
             PeerAdvertise = node.Address,
             PeerListen = node.Address,
-            InitialMembers = [.. (discovers ? [node] : node.Group).Select(member => new InitialMember(member.Name, member.Address))],
+            InitialMembers =
+            [
+                .. (discovers ? [node] : node.Group).Select(member => new InitialMember(member.Name, member.Address)),
+            ],
             Discover = discovers ? new DiscoveryTarget("cluster", Port: 1, Server: null) : null,
             BootstrapExpect = cluster.World.Profile.Machines,
             Zone = node.Machine.Zone,
@@ -209,7 +259,10 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     {
         // The machine locks the directory itself.
         _directory!.Dispose();
-        _cluster.World.Coverage.Hit("node joined through the service for members", identity.Instance != 0 && Node.Machine.Id.IsNone ? 1 : 0);
+        _cluster.World.Coverage.Hit(
+            "node joined through the service for members",
+            identity.Instance != 0 && Node.Machine.Id.IsNone ? 1 : 0
+        );
         Node.Machine.AssumeIdentity(identity);
         Node.Machine.StartReplica();
         if (_clock.HasEnded)
@@ -220,7 +273,14 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         _bootstrapper!.BecameMember(identity.Cluster, identity.Node, () => Transport!.Members);
         Start(Transport!.RunAsync);
         Start(new AddressPublisher(StartedReplica, Clock, Transport.Self, ProbeAsync, this).RunAsync);
-        _foreignNodes = new ForeignNodeFinder(_settings, Transport.Self, () => Transport.Members, Transport.HasConnectionFrom, environment, this);
+        _foreignNodes = new ForeignNodeFinder(
+            _settings,
+            Transport.Self,
+            () => Transport.Members,
+            Transport.HasConnectionFrom,
+            environment,
+            this
+        );
         Start(() => _foreignNodes.RunAsync(Stopping));
     }
 
@@ -234,15 +294,15 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         public override long GetTimestamp() => machine.NowUs;
 
         public override void After(long delayUs, Action action) => world.Events.After(delayUs, () =>
-        {
-            if (!HasEnded && machine.IsPaused)
             {
-                After(PausedPollUs, action);
-            }
-            else if (!HasEnded)
-            {
-                action();
-            }
-        });
+                if (!HasEnded && machine.IsPaused)
+                {
+                    After(PausedPollUs, action);
+                }
+                else if (!HasEnded)
+                {
+                    action();
+                }
+            });
     }
 }

@@ -5,8 +5,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Deployment;
 
-/// <summary>Replaces the sockets and threads of <see cref="PeerTransport"/>. It dials addresses, and production code decides who is accepted. A handshake takes
-/// no time, and one connection carries all three channels.</summary>
+/// <summary>
+/// Replaces the sockets and threads of <see cref="PeerTransport"/>. It dials addresses, and production code decides who
+/// is accepted. A handshake takes no time, and one connection carries all three channels.
+/// </summary>
 internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
 {
     private const int TickMs = 50;
@@ -18,10 +20,21 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
     private readonly DuplicateGuard _duplicates;
     private readonly SortedDictionary<NodeId, Link> _links = [];
 
-    public SimulatedPeerTransport(DeployedCluster cluster, NodeProcess process, PeerIdentity self, PeerDirectory peers, RandomStream random)
+    public SimulatedPeerTransport(
+        DeployedCluster cluster,
+        NodeProcess process,
+        PeerIdentity self,
+        PeerDirectory peers,
+        RandomStream random
+    )
     {
         (_cluster, _process, Self, _peers, _random) = (cluster, process, self, peers, random);
-        _duplicates = new DuplicateGuard(FindProcess, peer => Disconnect(_links[peer], isSilent: false), process.Time, process);
+        _duplicates = new DuplicateGuard(
+            FindProcess,
+            peer => Disconnect(_links[peer], isSilent: false),
+            process.Time,
+            process
+        );
     }
 
     public PeerIdentity Self { get; }
@@ -59,7 +72,8 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         }
     }
 
-    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _links.GetValueOrDefault(to)?.Outgoing is { } connection
+    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) =>
+        _links.GetValueOrDefault(to)?.Outgoing is { } connection
         && (connection.IsClosed || _cluster.World.Network.Send(Node.Key, connection.To.Key, channel, frame));
 
     public bool HasConnectionFrom(NodeId peer) => _links.GetValueOrDefault(peer)?.Incoming is not null;
@@ -81,7 +95,10 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         {
             if (link is not null)
             {
-                PeerContact contact = link.Incoming is not null ? PeerContact.Incoming : link.Outgoing is not null ? PeerContact.Outgoing : PeerContact.None;
+                PeerContact contact =
+                    link.Incoming is not null ? PeerContact.Incoming
+                    : link.Outgoing is not null ? PeerContact.Outgoing
+                    : PeerContact.None;
                 _duplicates.Admit(link.Peer, process, remote, contact);
             }
         }
@@ -111,8 +128,16 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         link.Outgoing?.Close(isSilent);
     }
 
-    private Link LinkTo(Member peer) => _links.GetValueOrDefault(peer.Id)
-        ?? (_links[peer.Id] = new Link(peer, new Backoff(_process.Limits.RedialMinMs, _process.Limits.RedialMaxMs, () => _random.Below(1000) / 1000.0)));
+    private Link LinkTo(Member peer) =>
+        _links.GetValueOrDefault(peer.Id)
+        ?? (
+            _links[peer.Id] = new Link(
+                peer,
+                new Backoff(_process.Limits.RedialMinMs, _process.Limits.RedialMaxMs, () =>
+                    _random.Below(1000) / 1000.0
+                )
+            )
+        );
 
     private void Maintain(Link link)
     {
@@ -123,11 +148,16 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         }
 
         // A machine that has lost power resets the connection once it is back, and receives a keep-alive.
-        if (link.Outgoing is { } outgoing && HasEnded(outgoing, isReset: !outgoing.IsSilent || outgoing.To.Process is not null))
+        if (
+            link.Outgoing is { } outgoing
+            && HasEnded(outgoing, isReset: !outgoing.IsSilent || outgoing.To.Process is not null)
+        )
         {
             outgoing.Close(isSilent: false);
             link.Outgoing = null;
-            Array.ForEach(Enum.GetValues<PeerChannel>(), channel => _process.StartedReplica.PeerLost(link.Peer.Id, channel));
+            Array.ForEach(Enum.GetValues<PeerChannel>(), channel =>
+                _process.StartedReplica.PeerLost(link.Peer.Id, channel)
+            );
         }
 
         if (link.Outgoing is { IsClosed: false } open && _cluster.Reaches(Node, open.To))
@@ -142,12 +172,16 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             if (!TryDial(link, address))
             {
                 link.Failures++;
-                link.NextDialMs = _cluster.World.Events.NowMs + link.Backoff.Next() + (_cluster.IsSilent(Node, address) ? _process.Limits.ConnectTimeoutMs : 0);
+                link.NextDialMs =
+                    _cluster.World.Events.NowMs
+                    + link.Backoff.Next()
+                    + (_cluster.IsSilent(Node, address) ? _process.Limits.ConnectTimeoutMs : 0);
             }
         }
     }
 
-    private bool HasEnded(Connection connection, bool isReset) => _cluster.World.Events.NowMs - connection.AliveMs > _process.Limits.SilenceTimeoutMs
+    private bool HasEnded(Connection connection, bool isReset) =>
+        _cluster.World.Events.NowMs - connection.AliveMs > _process.Limits.SilenceTimeoutMs
         || (connection.IsClosed && isReset && _cluster.Reaches(connection.From, connection.To));
 
     private bool TryDial(Link link, string address)
@@ -177,7 +211,9 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
 
         link.Outgoing = connection;
         link.Backoff.Reset();
-        Array.ForEach(Enum.GetValues<PeerChannel>(), channel => _process.StartedReplica.PeerConnected(link.Peer.Id, channel));
+        Array.ForEach(Enum.GetValues<PeerChannel>(), channel =>
+            _process.StartedReplica.PeerConnected(link.Peer.Id, channel)
+        );
         return true;
     }
 
@@ -191,8 +227,10 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
     }
 
     private PeerProcess? FindProcess(Member member, string address) =>
-        Ask(HandshakeRules.CreateRequest(Self, member, default) with { Channel = HandshakeChannel.Probe }, address) is var (_, response)
-            ? new PeerProcess(response.Incarnation, response.PeerAddress) : null;
+        Ask(HandshakeRules.CreateRequest(Self, member, default) with { Channel = HandshakeChannel.Probe }, address)
+            is var (_, response)
+            ? new PeerProcess(response.Incarnation, response.PeerAddress)
+            : null;
 
     /// <returns>Null if nobody responds, or another node does, or the request is refused.</returns>
     private (NodeProcess Asked, HandshakeResponse Response)? Ask(HandshakeRequest request, string address)

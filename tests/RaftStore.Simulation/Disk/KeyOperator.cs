@@ -8,8 +8,11 @@ using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>Runs one seed in eight with encryption at rest. The operator adds keys at any time, and drops a key as soon as a node says that it is no longer
-/// needed. The other invariants read each disk with only the keys that are left, so they notice a key that was dropped too early.</summary>
+/// <summary>
+/// Runs one seed in eight with encryption at rest. The operator adds keys at any time, and drops a key as soon as a
+/// node says that it is no longer needed. The other invariants read each disk with only the keys that are left, so they
+/// notice a key that was dropped too early.
+/// </summary>
 internal sealed class KeyOperator(SimulatedWorld world)
 {
     private const int VisitEveryMs = 500;
@@ -32,19 +35,19 @@ internal sealed class KeyOperator(SimulatedWorld world)
 
     /// <summary>Lets the operator work until the world is healed.</summary>
     public void Start() => world.Every("key files", IsOn ? VisitEveryMs : 0, () =>
-    {
-        if (world.DrawRunning(_random) is not { IsDamaged: false, HasLostFiles: false, IsPaused: false } machine)
         {
-            return;
-        }
+            if (world.DrawRunning(_random) is not { IsDamaged: false, HasLostFiles: false, IsPaused: false } machine)
+            {
+                return;
+            }
 
-        CheckNonces(machine);
-        DropUnneededKeys(machine);
-        if (_random.OneIn(4))
-        {
-            AddKey(machine.Disk);
-        }
-    });
+            CheckNonces(machine);
+            DropUnneededKeys(machine);
+            if (_random.OneIn(4))
+            {
+                AddKey(machine.Disk);
+            }
+        });
 
     /// <summary>Compares the nonces on a machine's disk with all that were seen before, on any disk.</summary>
     public void CheckNonces(SimulatedMachine machine)
@@ -73,14 +76,23 @@ internal sealed class KeyOperator(SimulatedWorld world)
         }
 
         byte[][] secrets = _files[machine.Disk.Keys];
-        byte[][] kept = [.. secrets.Where((secret, line) => line == 0 || IdOf(secret) == inUse || old.Contains(IdOf(secret)))];
+        byte[][] kept =
+        [
+            .. secrets.Where((secret, line) => line == 0 || IdOf(secret) == inUse || old.Contains(IdOf(secret))),
+        ];
         Write(machine.Disk, kept);
         world.Coverage.Hit("old data key dropped", secrets.Length - kept.Length);
         if (!old.Contains(DataKeyId.None))
         {
             byte[] key = Encoding.ASCII.GetBytes(Workload.LastingKey);
-            string? readable = machine.Disk.ReadAll(SimulatedMachine.DataPath).FirstOrDefault(file => file.Content.AsSpan().IndexOf(key) >= 0).Path;
-            SimAssert.That(readable is null, $"{machine.Id} says that everything is encrypted, but {readable} holds a key of the store");
+            string? readable = machine
+                .Disk.ReadAll(SimulatedMachine.DataPath)
+                .FirstOrDefault(file => file.Content.AsSpan().IndexOf(key) >= 0)
+                .Path;
+            SimAssert.That(
+                readable is null,
+                $"{machine.Id} says that everything is encrypted, but {readable} holds a key of the store"
+            );
         }
     }
 

@@ -1,7 +1,9 @@
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A directory in two versions: the visible names and the durable names. Each name refers to a <see cref="SimulatedFile"/> or a
-/// <see cref="SimulatedDirectory"/>.</summary>
+/// <summary>
+/// A directory in two versions: the visible names and the durable names. Each name refers to a
+/// <see cref="SimulatedFile"/> or a <see cref="SimulatedDirectory"/>.
+/// </summary>
 internal sealed class SimulatedDirectory
 {
     /// <summary>Tells this directory from the others on its disk; null until somebody asks.</summary>
@@ -17,7 +19,7 @@ internal sealed class SimulatedDirectory
     public object? Find(string path, bool durable)
     {
         object? named = this;
-        for (int start = 0; start < path.Length;)
+        for (int start = 0; start < path.Length; )
         {
             int end = path.IndexOf('/', start) is >= 0 and int slash ? slash : path.Length;
             if (path.AsSpan(start..end) is not ("" or "."))
@@ -33,14 +35,19 @@ internal sealed class SimulatedDirectory
     }
 
     /// <summary>The sorted names of either the files or the subdirectories in this directory.</summary>
-    public List<string> List<T>(bool durable) => [.. (durable ? DurableNames : Names).Where(pair => pair.Value is T).Select(pair => pair.Key)];
+    public List<string> List<T>(bool durable) =>
+        [.. (durable ? DurableNames : Names).Where(pair => pair.Value is T).Select(pair => pair.Key)];
 
-    /// <summary>Every file below this directory, ordered by name; a file with several names appears once for each.</summary>
+    /// <summary>
+    /// Every file below this directory, ordered by name; a file with several names appears once for each.
+    /// </summary>
     public IEnumerable<SimulatedFile> AllFiles(bool durable)
     {
         foreach (object named in (durable ? DurableNames : Names).Values)
         {
-            IEnumerable<SimulatedFile> files = named is SimulatedDirectory directory ? directory.AllFiles(durable) : [(SimulatedFile)named];
+            IEnumerable<SimulatedFile> files = named is SimulatedDirectory directory
+                ? directory.AllFiles(durable)
+                : [(SimulatedFile)named];
             foreach (SimulatedFile file in files)
             {
                 yield return file;
@@ -59,13 +66,17 @@ internal sealed class SimulatedDirectory
         }
     }
 
-    /// <summary>Copies the durable or the visible version of this directory tree. Everything in the copy is durable.</summary>
+    /// <summary>
+    /// Copies the durable or the visible version of this directory tree. Everything in the copy is durable.
+    /// </summary>
     public SimulatedDirectory Copy(bool durable, Dictionary<SimulatedFile, SimulatedFile> copies)
     {
         SimulatedDirectory copy = new();
         foreach ((string name, object named) in durable ? DurableNames : Names)
         {
-            object copied = named is SimulatedDirectory directory ? directory.Copy(durable, copies) : CopyOf((SimulatedFile)named, durable, copies);
+            object copied = named is SimulatedDirectory directory
+                ? directory.Copy(durable, copies)
+                : CopyOf((SimulatedFile)named, durable, copies);
             copy.Names.Add(name, copied);
             copy.DurableNames.Add(name, copied);
         }
@@ -73,7 +84,11 @@ internal sealed class SimulatedDirectory
         return copy;
     }
 
-    private static SimulatedFile CopyOf(SimulatedFile file, bool durable, Dictionary<SimulatedFile, SimulatedFile> copies)
+    private static SimulatedFile CopyOf(
+        SimulatedFile file,
+        bool durable,
+        Dictionary<SimulatedFile, SimulatedFile> copies
+    )
     {
         if (!copies.TryGetValue(file, out SimulatedFile? copy))
         {
@@ -84,13 +99,22 @@ internal sealed class SimulatedDirectory
     }
 }
 
-/// <summary>An atomic change of directory entries. A power cut may undo the change until every directory involved has been synced.</summary>
+/// <summary>
+/// An atomic change of directory entries. A power cut may undo the change until every directory involved has been
+/// synced.
+/// </summary>
 /// <param name="From">The directory that loses a name; null for none.</param>
 /// <param name="Removed">The name of the directory entry to remove.</param>
 /// <param name="To">The directory that gains a name; null for none.</param>
 /// <param name="Added">The name of the directory entry to add.</param>
 /// <param name="Named">The file or directory that the added entry refers to.</param>
-internal sealed record DirectoryEntryChange(SimulatedDirectory? From, string Removed, SimulatedDirectory? To, string Added, object? Named)
+internal sealed record DirectoryEntryChange(
+    SimulatedDirectory? From,
+    string Removed,
+    SimulatedDirectory? To,
+    string Added,
+    object? Named
+)
 {
     private bool _isFromSynced = From is null;
     private bool _isToSynced = To is null;

@@ -3,16 +3,18 @@ using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>The simulated machine lost power in the middle of a disk operation. This exception unwinds the machine's code; only the simulator may catch
-/// it.</summary>
-public sealed class SimulatedPowerCutException : Exception
-{
-}
+/// <summary>
+/// The simulated machine lost power in the middle of a disk operation. This exception unwinds the machine's code; only
+/// the simulator may catch it.
+/// </summary>
+public sealed class SimulatedPowerCutException : Exception { }
 
-/// <summary>A machine's disk in two versions: the visible state and the durable state. <see cref="IFile.DataSync"/> makes a file's data durable, and
-/// <see cref="IFileSystem.SyncDirectory"/> makes file names durable. At a power cut, each unsynced sector and each unsynced name change randomly survives or is
-/// lost. A sector of 512 bytes is atomic. A failed sync behaves as on Linux: see <see cref="SimulatedFile.FailSync"/> and
-/// <see cref="SyncDirectory"/>.</summary>
+/// <summary>
+/// A machine's disk in two versions: the visible state and the durable state. <see cref="IFile.DataSync"/> makes a
+/// file's data durable, and <see cref="IFileSystem.SyncDirectory"/> makes file names durable. At a power cut, each
+/// unsynced sector and each unsynced name change randomly survives or is lost. A sector of 512 bytes is atomic. A
+/// failed sync behaves as on Linux: see <see cref="SimulatedFile.FailSync"/> and <see cref="SyncDirectory"/>.
+/// </summary>
 public class SimulatedDisk : IFileSystem
 {
     private readonly HashSet<SimulatedFile> _locks = [];
@@ -40,7 +42,9 @@ public class SimulatedDisk : IFileSystem
     /// <summary>Whether a failed sync may at once drop the sectors that it did not write from the page cache.</summary>
     protected bool EvictsAtFailedSync { get; init; } = true;
 
-    /// <summary>What the machine's <c>--data-key-file</c> holds now. A copy of the disk comes with the same keys.</summary>
+    /// <summary>
+    /// What the machine's <c>--data-key-file</c> holds now. A copy of the disk comes with the same keys.
+    /// </summary>
     public DataKeys Keys { get; set; } = DataKeys.None;
 
     /// <summary>Opens a data directory on this disk, with its <see cref="Keys"/>.</summary>
@@ -52,8 +56,10 @@ public class SimulatedDisk : IFileSystem
     /// <summary>The number of sectors lost at power cuts so far.</summary>
     public long SectorsLost { get; private set; }
 
-    /// <summary>Schedules a power cut during a later disk operation. If <paramref name="operations"/> is 1, the power fails during the next
-    /// operation.</summary>
+    /// <summary>
+    /// Schedules a power cut during a later disk operation. If <paramref name="operations"/> is 1, the power fails
+    /// during the next operation.
+    /// </summary>
     public void CutPowerAfter(long operations) => _operationsUntilPowerCut = operations;
 
     /// <summary>How many operations have failed with EIO since the current process was started.</summary>
@@ -62,7 +68,9 @@ public class SimulatedDisk : IFileSystem
     /// <summary>The exception thrown by the last injected failure; null if there was none yet.</summary>
     public StorageIoException? PlannedFailure { get; private set; }
 
-    /// <summary>Maximum bytes of all files together. When the disk is full, growing or creating a file fails with ENOSPC.</summary>
+    /// <summary>
+    /// Maximum bytes of all files together. When the disk is full, growing or creating a file fails with ENOSPC.
+    /// </summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
 
     /// <summary>Bytes of all files together.</summary>
@@ -74,8 +82,11 @@ public class SimulatedDisk : IFileSystem
     /// <summary>How many operations failed for lack of space.</summary>
     public long RefusedForSpace { get; private set; }
 
-    /// <summary>Makes operations fail with an errno, starting with the <paramref name="operations"/>-th operation from now. The injected failures stop after
-    /// <paramref name="times"/> operations have failed, at the next <see cref="PowerCut"/>, or when the process ends.</summary>
+    /// <summary>
+    /// Makes operations fail with an errno, starting with the <paramref name="operations"/>-th operation from now. The
+    /// injected failures stop after <paramref name="times"/> operations have failed, at the next
+    /// <see cref="PowerCut"/>, or when the process ends.
+    /// </summary>
     public void FailAfter(long operations, int errno = IoError, long times = long.MaxValue)
     {
         _errorsLeft = times;
@@ -83,8 +94,10 @@ public class SimulatedDisk : IFileSystem
         _errno = errno;
     }
 
-    /// <summary>Cuts the power. Each unsynced sector and name change randomly survives or is lost. Open files are closed, and scheduled failures are
-    /// cancelled.</summary>
+    /// <summary>
+    /// Cuts the power. Each unsynced sector and name change randomly survives or is lost. Open files are closed, and
+    /// scheduled failures are cancelled.
+    /// </summary>
     public void PowerCut()
     {
         DurableVersion++;
@@ -119,7 +132,10 @@ public class SimulatedDisk : IFileSystem
         return copy;
     }
 
-    /// <summary>Copies the visible state to a new disk. The visible state is what a process finds after it is killed and restarted.</summary>
+    /// <summary>
+    /// Copies the visible state to a new disk. The visible state is what a process finds after it is killed and
+    /// restarted.
+    /// </summary>
     public SimulatedDisk CopyAsSeen()
     {
         SimulatedDisk copy = new(new RandomStream(0, "copy")) { Keys = Keys };
@@ -143,7 +159,9 @@ public class SimulatedDisk : IFileSystem
             yield return (path, content);
         }
 
-        foreach ((string, byte[]) below in ListDirectories(directory).SelectMany(name => ReadAll($"{directory}/{name}")))
+        foreach (
+            (string, byte[]) below in ListDirectories(directory).SelectMany(name => ReadAll($"{directory}/{name}"))
+        )
         {
             yield return below;
         }
@@ -156,7 +174,10 @@ public class SimulatedDisk : IFileSystem
         ((SimulatedFile)Find(path)!).Damage(offsetBytes, bytes);
     }
 
-    /// <summary>Another program removes what is at a path, or puts something else there. The system then writes everything to the disk.</summary>
+    /// <summary>
+    /// Another program removes what is at a path, or puts something else there. The system then writes everything to
+    /// the disk.
+    /// </summary>
     /// <param name="replacement">A file or a directory; null for none.</param>
     /// <returns>What was at the path. Open files stay usable.</returns>
     internal object? Exchange(string path, object? replacement)
@@ -165,23 +186,38 @@ public class SimulatedDisk : IFileSystem
         AllFiles().ForEach(file => file.Sync());
         object? old = Find(path);
         SimulatedDirectory parent = DirectoryAt(ParentOf(path), path);
-        Change(new DirectoryEntryChange(parent, NameOf(path), replacement is null ? null : parent, NameOf(path), replacement));
+        Change(
+            new DirectoryEntryChange(
+                parent,
+                NameOf(path),
+                replacement is null ? null : parent,
+                NameOf(path),
+                replacement
+            )
+        );
         _pendingNames.ForEach(change => change.Keep());
         _pendingNames.Clear();
         return old;
     }
 
-    /// <summary>A view of what <see cref="CopyDurable"/> would copy. The view is valid only until the disk is next used.</summary>
+    /// <summary>
+    /// A view of what <see cref="CopyDurable"/> would copy. The view is valid only until the disk is next used.
+    /// </summary>
     internal DurableFileSystemView Durable => new(_root);
 
-    /// <summary>True once the file system fails every operation. A failed file system must be remounted, which ends the node's process.</summary>
+    /// <summary>
+    /// True once the file system fails every operation. A failed file system must be remounted, which ends the node's
+    /// process.
+    /// </summary>
     public bool HasGivenUp { get; private set; }
 
     /// <summary>A number that changes whenever the disk's durable data may have changed.</summary>
     public long DurableVersion { get; private set; }
 
-    /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. If the file system has failed, it is
-    /// remounted.</summary>
+    /// <summary>
+    /// The process ends, but the machine keeps running: nothing is lost, and open files are closed. If the file system
+    /// has failed, it is remounted.
+    /// </summary>
     public void ProcessKilled()
     {
         if (HasGivenUp)
@@ -205,7 +241,9 @@ public class SimulatedDisk : IFileSystem
         ProcessKilled();
     }
 
-    /// <summary>Replaces everything with the visible state of another disk, as when a snapshot of a volume is restored.</summary>
+    /// <summary>
+    /// Replaces everything with the visible state of another disk, as when a snapshot of a volume is restored.
+    /// </summary>
     public void RestoreFrom(SimulatedDisk image)
     {
         Wipe();
@@ -219,10 +257,14 @@ public class SimulatedDisk : IFileSystem
         object? named = Find(path);
         if (mode != FileOpenMode.CreateNew)
         {
-            return named is SimulatedFile file ? new SimulatedHandle(this, path, file, mode) : throw Failure("open", path, NoSuchFile, "no such file");
+            return named is SimulatedFile file
+                ? new SimulatedHandle(this, path, file, mode)
+                : throw Failure("open", path, NoSuchFile, "no such file");
         }
 
-        return named is null ? new SimulatedHandle(this, path, Create(path), mode) : throw Failure("open", path, FileExistsAlready, "the file exists");
+        return named is null
+            ? new SimulatedHandle(this, path, Create(path), mode)
+            : throw Failure("open", path, FileExistsAlready, "the file exists");
     }
 
     /// <inheritdoc/>
@@ -290,10 +332,23 @@ public class SimulatedDisk : IFileSystem
         object named = Find(from) ?? throw Failure("rename", from, NoSuchFile, "no such file");
         if (Find(to) is SimulatedDirectory present && (named is SimulatedFile || present.Names.Count > 0))
         {
-            throw Failure("rename", from, named is SimulatedFile ? IsADirectory : NotEmpty, "a directory has that name");
+            throw Failure(
+                "rename",
+                from,
+                named is SimulatedFile ? IsADirectory : NotEmpty,
+                "a directory has that name"
+            );
         }
 
-        Change(new DirectoryEntryChange(DirectoryAt(ParentOf(from), from), NameOf(from), DirectoryAt(ParentOf(to), to), NameOf(to), named));
+        Change(
+            new DirectoryEntryChange(
+                DirectoryAt(ParentOf(from), from),
+                NameOf(from),
+                DirectoryAt(ParentOf(to), to),
+                NameOf(to),
+                named
+            )
+        );
     }
 
     /// <inheritdoc/>
@@ -309,8 +364,10 @@ public class SimulatedDisk : IFileSystem
     }
 
     /// <inheritdoc/>
-    /// <remarks>An injected failure of this call behaves like a failed write to the file system's journal. After a journal failure, the file system rejects
-    /// every change until a remount restores the durable state.</remarks>
+    /// <remarks>
+    /// An injected failure of this call behaves like a failed write to the file system's journal. After a journal
+    /// failure, the file system rejects every change until a remount restores the durable state.
+    /// </remarks>
     public void SyncDirectory(string directory)
     {
         try
@@ -336,7 +393,8 @@ public class SimulatedDisk : IFileSystem
     }
 
     /// <inheritdoc/>
-    public long FreeBytes(string directory) => CapacityBytes == long.MaxValue ? long.MaxValue / 2 : Math.Max(0, CapacityBytes - UsedBytes);
+    public long FreeBytes(string directory) =>
+        CapacityBytes == long.MaxValue ? long.MaxValue / 2 : Math.Max(0, CapacityBytes - UsedBytes);
 
     /// <inheritdoc/>
     public IDisposable? TryLock(string path)
@@ -363,10 +421,10 @@ public class SimulatedDisk : IFileSystem
         file.Sync();
     }
 
-    /// <summary>Runs before each operation that changes or syncs something. An override may throw in its place.</summary>
-    internal virtual void BeforeOperation(string name, string path, long offsetBytes, int lengthBytes)
-    {
-    }
+    /// <summary>
+    /// Runs before each operation that changes or syncs something. An override may throw in its place.
+    /// </summary>
+    internal virtual void BeforeOperation(string name, string path, long offsetBytes, int lengthBytes) { }
 
     /// <summary>Counts a disk operation, and throws if an error or a power cut is scheduled for it.</summary>
     internal void Count(string name, string path, long offsetBytes)
@@ -408,7 +466,8 @@ public class SimulatedDisk : IFileSystem
 
     private static string NameOf(string path) => path[(path.LastIndexOf('/') + 1)..];
 
-    private static StorageIoException Failure(string operation, string path, int errno, string reason) => new(operation, path, -1, errno, reason);
+    private static StorageIoException Failure(string operation, string path, int errno, string reason) =>
+        new(operation, path, -1, errno, reason);
 
     private void Operation(string name, string path)
     {
@@ -418,8 +477,8 @@ public class SimulatedDisk : IFileSystem
 
     private object? Find(string path) => _root.Find(path, durable: false);
 
-    private SimulatedDirectory DirectoryAt(string path, string wanted) => Find(path) as SimulatedDirectory
-        ?? throw Failure("open", wanted, NoSuchFile, "no such directory");
+    private SimulatedDirectory DirectoryAt(string path, string wanted) =>
+        Find(path) as SimulatedDirectory ?? throw Failure("open", wanted, NoSuchFile, "no such directory");
 
     private List<string> List<T>(string directory) => DirectoryAt(directory, directory).List<T>(durable: false);
 
@@ -438,8 +497,10 @@ public class SimulatedDisk : IFileSystem
         _pendingNames.Add(change);
     }
 
-    // A file may have two names, or no durable name yet. Each file is visited once, in an order that depends only on names.
-    private protected List<SimulatedFile> AllFiles() => [.. _root.AllFiles(durable: true).Concat(_root.AllFiles(durable: false)).Distinct()];
+    // A file may have two names, or no durable name yet. Each file is visited once, in an order that depends only on
+    // names.
+    private protected List<SimulatedFile> AllFiles() =>
+        [.. _root.AllFiles(durable: true).Concat(_root.AllFiles(durable: false)).Distinct()];
 
     private sealed class FileLock(SimulatedDisk disk, SimulatedFile file) : IDisposable
     {

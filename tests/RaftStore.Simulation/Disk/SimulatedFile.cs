@@ -3,10 +3,14 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A file with a visible and a durable version of each sector. A sector's versions differ if it was written since the last sync, or if a sync failed
-/// to write it.</summary>
-/// <remarks>Clean sectors are immutable, so the two versions and all copies of the file can share them. A dirty sector belongs to only one file. Sharing clean
-/// sectors makes copying a file cheap, regardless of its length.</remarks>
+/// <summary>
+/// A file with a visible and a durable version of each sector. A sector's versions differ if it was written since the
+/// last sync, or if a sync failed to write it.
+/// </summary>
+/// <remarks>
+/// Clean sectors are immutable, so the two versions and all copies of the file can share them. A dirty sector belongs
+/// to only one file. Sharing clean sectors makes copying a file cheap, regardless of its length.
+/// </remarks>
 internal sealed class SimulatedFile
 {
     public const int SectorBytes = 512;
@@ -38,8 +42,11 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableFileImage DurableFileImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the compared range extends past the end of the image,
-    /// the file's length must also be unchanged. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
+    /// <summary>
+    /// Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the compared range
+    /// extends past the end of the image, the file's length must also be unchanged. Durable sectors are never changed
+    /// in place, so sectors with the same reference need no comparison.
+    /// </summary>
     public bool IsUnchanged(in DurableFileImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
@@ -67,7 +74,8 @@ internal sealed class SimulatedFile
     }
 
     /// <summary>Reads from the durable image.</summary>
-    public int ReadDurable(long offsetBytes, Span<byte> target) => Read(_durable, DurableLengthBytes, offsetBytes, target);
+    public int ReadDurable(long offsetBytes, Span<byte> target) =>
+        Read(_durable, DurableLengthBytes, offsetBytes, target);
 
     public int Read(long offsetBytes, Span<byte> target) => Read(_seen, LengthBytes, offsetBytes, target);
 
@@ -99,8 +107,11 @@ internal sealed class SimulatedFile
         DurableLengthBytes = LengthBytes;
     }
 
-    /// <summary>Simulates a failed sync on Linux: a random subset of the dirty sectors becomes durable, but all are marked clean. The unwritten sectors stay
-    /// readable until they are evicted from the page cache. Later syncs skip the unwritten sectors, so a power cut loses them.</summary>
+    /// <summary>
+    /// Simulates a failed sync on Linux: a random subset of the dirty sectors becomes durable, but all are marked
+    /// clean. The unwritten sectors stay readable until they are evicted from the page cache. Later syncs skip the
+    /// unwritten sectors, so a power cut loses them.
+    /// </summary>
     public void FailSync(RandomStream random, bool mayEvict = true)
     {
         foreach (int sector in TakeDirty())
@@ -119,7 +130,9 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Drops the clean sectors from the page cache. Programs then see what a failed sync has left on the disk.</summary>
+    /// <summary>
+    /// Drops the clean sectors from the page cache. Programs then see what a failed sync has left on the disk.
+    /// </summary>
     public void EvictCleanSectors()
     {
         for (int sector = 0; sector < _seen.Length; sector++)
@@ -131,8 +144,10 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Randomly keeps or loses each unsynced sector. If the file grew since the last sync, it keeps its new length only up to the last surviving
-    /// sector. Sectors whose sync failed are lost.</summary>
+    /// <summary>
+    /// Randomly keeps or loses each unsynced sector. If the file grew since the last sync, it keeps its new length only
+    /// up to the last surviving sector. Sectors whose sync failed are lost.
+    /// </summary>
     /// <returns>The number of lost sectors.</returns>
     public int PowerCut(RandomStream random)
     {
@@ -159,7 +174,8 @@ internal sealed class SimulatedFile
             }
         }
 
-        // Past the end of the file, the visible and the durable sectors are already zero, so they need no clearing when the file grows again.
+        // Past the end of the file, the visible and the durable sectors are already zero, so they need no clearing when
+        // the file grows again.
         LengthBytes = DurableLengthBytes;
         return lost;
     }
@@ -189,19 +205,24 @@ internal sealed class SimulatedFile
         bool isDurable = _seen[sector] == _durable[sector];
         _seen[sector] = Changed(_seen[sector], offsetBytes % SectorBytes, bytes);
         int onDisk = Math.Clamp(DurableLengthBytes - offsetBytes, 0, bytes.Length);
-        _durable[sector] = isDurable && onDisk == bytes.Length ? _seen[sector] : Changed(_durable[sector], offsetBytes % SectorBytes, bytes[..onDisk]);
+        _durable[sector] =
+            isDurable && onDisk == bytes.Length
+                ? _seen[sector]
+                : Changed(_durable[sector], offsetBytes % SectorBytes, bytes[..onDisk]);
     }
 
-    private static SimulatedFile Durable(byte[]?[] sectors, int lengthBytes) => new()
-    {
-        _seen = sectors,
-        _durable = (byte[]?[])sectors.Clone(),
-        _dirty = new ulong[WordsFor(sectors.Length)],
-        LengthBytes = lengthBytes,
-        DurableLengthBytes = lengthBytes,
-    };
+    private static SimulatedFile Durable(byte[]?[] sectors, int lengthBytes) =>
+        new()
+        {
+            _seen = sectors,
+            _durable = (byte[]?[])sectors.Clone(),
+            _dirty = new ulong[WordsFor(sectors.Length)],
+            LengthBytes = lengthBytes,
+            DurableLengthBytes = lengthBytes,
+        };
 
-    private static ReadOnlySpan<byte> Read(byte[]? sector, int maxBytes) => (sector ?? Zeros).AsSpan(0, Math.Min(maxBytes, SectorBytes));
+    private static ReadOnlySpan<byte> Read(byte[]? sector, int maxBytes) =>
+        (sector ?? Zeros).AsSpan(0, Math.Min(maxBytes, SectorBytes));
 
     private static int WordsFor(int sectors) => (sectors + SectorsPerWord - 1) / SectorsPerWord;
 
@@ -257,7 +278,9 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Returns the dirty sectors and marks them clean. The returned list is valid until the next call.</summary>
+    /// <summary>
+    /// Returns the dirty sectors and marks them clean. The returned list is valid until the next call.
+    /// </summary>
     private List<int> TakeDirty()
     {
         _taken.Clear();
@@ -296,6 +319,8 @@ internal sealed class SimulatedFile
 }
 
 /// <summary>A snapshot of a file's durable content.</summary>
-/// <param name="Sectors">Every sector; null for a sector of zeros. The sectors are shared with the file, and are never modified.</param>
+/// <param name="Sectors">
+/// Every sector; null for a sector of zeros. The sectors are shared with the file, and are never modified.
+/// </param>
 /// <param name="LengthBytes">The file's length.</param>
 internal readonly record struct DurableFileImage(byte[]?[] Sectors, int LengthBytes);

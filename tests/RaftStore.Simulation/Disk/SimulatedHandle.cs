@@ -21,7 +21,8 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
         disk.BeforeOperation("pwrite", path, offsetBytes, source.Length);
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - LengthBytes);
 
-        // Write the data first, because disk.Count may simulate a power cut. If the power is cut during this write, a random part of the data should survive.
+        // Write the data first, because disk.Count may simulate a power cut. If the power is cut during this write, a
+        // random part of the data should survive.
         file.Write(offsetBytes, source);
         disk.Count("pwrite", path, offsetBytes);
     }

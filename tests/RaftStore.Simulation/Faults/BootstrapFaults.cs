@@ -5,18 +5,31 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Injects faults during the bootstrap. Crashes machines that have no cluster yet, wipes their disks, and cuts their links.</summary>
-internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
+/// <summary>
+/// Injects faults during the bootstrap. Crashes machines that have no cluster yet, wipes their disks, and cuts their
+/// links.
+/// </summary>
+internal sealed class BootstrapFaults(
+    SimulatedWorld world,
+    SimulatedBootstrap bootstrap,
+    DiscoveryFaults faults,
+    SimulatedNetwork network
+)
 {
     private const long MaxCutUs = 4_000_000;
 
     /// <summary>The approximate duration of a bootstrap step, in microseconds.</summary>
     private const long MaxSoonUs = 30_000;
 
-    /// <summary>The approximate number of disk operations in one machine's bootstrap. An injected power cut strikes within this many disk operations.</summary>
+    /// <summary>
+    /// The approximate number of disk operations in one machine's bootstrap. An injected power cut strikes within this
+    /// many disk operations.
+    /// </summary>
     public const int MaxOperations = 30;
 
-    /// <summary>The smallest cluster that keeps its quorum if one initial member confirms the bootstrap and then loses its disk.</summary>
+    /// <summary>
+    /// The smallest cluster that keeps its quorum if one initial member confirms the bootstrap and then loses its disk.
+    /// </summary>
     private const int MinMembersToLoseOne = 3;
 
     private readonly RandomStream _random = new(world.Seed, "nemesis of the founding");
@@ -29,7 +42,9 @@ internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap b
         Every("wipes of the bootstrap", faults.WipeEveryMs, () => Wipe(Any()));
     }
 
-    /// <summary>Called when a machine has advanced in its bootstrap, so that faults can target short-lived states.</summary>
+    /// <summary>
+    /// Called when a machine has advanced in its bootstrap, so that faults can target short-lived states.
+    /// </summary>
     public void Aim(BootstrapHost node)
     {
         if (bootstrap.IsHealed)
@@ -55,12 +70,12 @@ internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap b
     }
 
     private void Every(string name, int meanMs, Action strike) => world.Every(name, meanMs, () =>
-    {
-        if (!bootstrap.IsHealed && !bootstrap.IsFinished)
         {
-            strike();
-        }
-    });
+            if (!bootstrap.IsHealed && !bootstrap.IsFinished)
+            {
+                strike();
+            }
+        });
 
     private void Cut(BootstrapHost victim)
     {
@@ -75,7 +90,9 @@ internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap b
         Partition partition = isOneWay ? new Partition([(one, other)]) : Partition.Between([one], [other]);
         network.Raise(partition);
         world.Coverage.Hit("initial members cut off from each other");
-        world.Trace.Print($"no message from machine {one} reaches machine {other}{(isOneWay ? "" : ", nor the other way")}");
+        world.Trace.Print(
+            $"no message from machine {one} reaches machine {other}{(isOneWay ? "" : ", nor the other way")}"
+        );
         world.Events.After(_random.Between(10_000, MaxCutUs), () => network.Clear(partition));
     }
 
@@ -106,7 +123,12 @@ internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap b
 
     private void Wipe(BootstrapHost victim)
     {
-        if (bootstrap.IsHealed || victim.IsOver || victim.Joins || (bootstrap.IsBootstrapped && world.InitialMembers.IsVoter(IdIn(victim))))
+        if (
+            bootstrap.IsHealed
+            || victim.IsOver
+            || victim.Joins
+            || (bootstrap.IsBootstrapped && world.InitialMembers.IsVoter(IdIn(victim)))
+        )
         {
             return;
         }
@@ -119,8 +141,11 @@ internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap b
             }
 
             _hasLostOne = true;
-            world.Coverage.Hit(identity.State == BootstrapPhase.Formed
-                ? "disk of the only formed member lost" : "initial member's disk lost during bootstrap");
+            world.Coverage.Hit(
+                identity.State == BootstrapPhase.Formed
+                    ? "disk of the only formed member lost"
+                    : "initial member's disk lost during bootstrap"
+            );
         }
 
         victim.Wipe("its disk is lost");
@@ -131,5 +156,6 @@ internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap b
 
     private static NodeId IdOf(BootstrapHost node) => new((uint)node.Machine.Number);
 
-    private NodeId IdIn(BootstrapHost node) => world.InitialMembers.Voters.FirstOrDefault(member => member.Name == node.Name)?.Id ?? NodeId.None;
+    private NodeId IdIn(BootstrapHost node) =>
+        world.InitialMembers.Voters.FirstOrDefault(member => member.Name == node.Name)?.Id ?? NodeId.None;
 }

@@ -13,7 +13,9 @@ internal sealed class ClockFaults(SimulatedWorld world)
     private readonly long _startMs = world.Events.NowMs;
     private long? _rightMs;
 
-    /// <summary>One clock at a time is wrong for a few seconds, by so much that it cannot be taken for an election.</summary>
+    /// <summary>
+    /// One clock at a time is wrong for a few seconds, by so much that it cannot be taken for an election.
+    /// </summary>
     public void StepBriefly()
     {
         if (world.Machines.All(other => other.TimeOfDayOffsetMs == 0) && world.DrawRunning(_random) is { } machine)

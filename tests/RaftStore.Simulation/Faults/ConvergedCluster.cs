@@ -6,8 +6,10 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>A cluster whose random faults and clients have ended. A single fault is injected here, so that its effect can be checked against a time
-/// limit.</summary>
+/// <summary>
+/// A cluster whose random faults and clients have ended. A single fault is injected here, so that its effect can be
+/// checked against a time limit.
+/// </summary>
 internal sealed class ConvergedCluster(SimulatedWorld world)
 {
     /// <summary>The timeout of one request. The readiness probe has the same.</summary>
@@ -20,15 +22,21 @@ internal sealed class ConvergedCluster(SimulatedWorld world)
     public Configuration Members => world.Invariants.CommittedConfiguration.Configuration;
 
     /// <summary>The voters that are running.</summary>
-    public SimulatedMachine[] Voters => [.. Members.VoterIds.Select(world.Machine).OfType<SimulatedMachine>().Where(machine => machine.IsUp)];
+    public SimulatedMachine[] Voters =>
+        [.. Members.VoterIds.Select(world.Machine).OfType<SimulatedMachine>().Where(machine => machine.IsUp)];
 
     /// <summary>True if the running voters have a majority without any one of them.</summary>
     public bool HasSpareVoter => Voters.Length - 1 > Members.VoterIds.Length / 2;
 
-    /// <summary>True if a running machine has a damaged disk. Such a machine may stop, or refuse to start again.</summary>
+    /// <summary>
+    /// True if a running machine has a damaged disk. Such a machine may stop, or refuse to start again.
+    /// </summary>
     public bool HasDamage => world.Present.Any(machine => machine.IsDamaged);
 
-    /// <summary>True if false hashes may still put a voter in quarantine. The operator then takes that voter away, in the middle of another fault.</summary>
+    /// <summary>
+    /// True if false hashes may still put a voter in quarantine. The operator then takes that voter away, in the middle
+    /// of another fault.
+    /// </summary>
     public bool MayLoseVoter => world.Profile.Has(Fault.FalseHashes);
 
     public bool IsMajority(IEnumerable<SimulatedMachine> voters) => voters.Count() > Members.VoterIds.Length / 2;
@@ -42,7 +50,8 @@ internal sealed class ConvergedCluster(SimulatedWorld world)
 
     /// <summary>Puts a key through a machine, once.</summary>
     /// <returns>True if the key was stored.</returns>
-    public bool TryPut(SimulatedMachine machine, string key, byte[] value) => TryWrite(machine, PutCommand.Encode(Encoding.ASCII.GetBytes(key), value));
+    public bool TryPut(SimulatedMachine machine, string key, byte[] value) =>
+        TryWrite(machine, PutCommand.Encode(Encoding.ASCII.GetBytes(key), value));
 
     /// <summary>Sends a command through a machine, once.</summary>
     /// <returns>True if it has succeeded.</returns>
@@ -80,8 +89,10 @@ internal sealed class ConvergedCluster(SimulatedWorld world)
     }
 
     /// <summary>Runs the checks of <c>/readyz</c> that depend on other machines.</summary>
-    public bool IsReady(SimulatedMachine machine) => machine.Replica is { } replica
-        && Finish(machine, replica.ConfirmReadAsync(machine.NowMs + TimeoutMs)) == RefusalReason.None && !replica.Status.IsCommitStalled;
+    public bool IsReady(SimulatedMachine machine) =>
+        machine.Replica is { } replica
+        && Finish(machine, replica.ConfirmReadAsync(machine.NowMs + TimeoutMs)) == RefusalReason.None
+        && !replica.Status.IsCommitStalled;
 
     private ReadOnlyMemory<byte> Authorize(ReadOnlyMemory<byte> command) =>
         world.Profile.Services is { HasAccounts: true } ? Guards.As(AuthAccount.ClusterNumber, command.Span) : command;

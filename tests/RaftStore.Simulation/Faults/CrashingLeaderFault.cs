@@ -4,7 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Kills the member with the highest priority whenever it leads. Its wait for leadership must double, although it forgets its own backoff.</summary>
+/// <summary>
+/// Kills the member with the highest priority whenever it leads. Its wait for leadership must double, although it
+/// forgets its own backoff.
+/// </summary>
 internal sealed class CrashingLeaderFault(SimulatedWorld world)
 {
     /// <summary>The longest backoff, plus a margin for slow clocks.</summary>
@@ -27,7 +30,8 @@ internal sealed class CrashingLeaderFault(SimulatedWorld world)
         }
 
         SimulatedMachine[] voters = cluster.Voters;
-        SimulatedMachine preferred = Array.Find(voters, voter => voter.LeaderPriority is not null) ?? voters[_random.Below(voters.Length)];
+        SimulatedMachine preferred = Array.Find(voters, voter => voter.LeaderPriority is not null)
+            ?? voters[_random.Below(voters.Length)];
         preferred.LeaderPriority = int.MaxValue;
         preferred.Kill("it gets the highest priority");
         preferred.Start();
@@ -36,20 +40,28 @@ internal sealed class CrashingLeaderFault(SimulatedWorld world)
         {
             world.RunFor(SettleMs);
             preferred.Kill("it crashes whenever it leads");
-            SimAssert.That(world.Within(MaxElectionMs, () => world.Leader is not null), $"nobody leads after {preferred.Id} has crashed");
+            SimAssert.That(
+                world.Within(MaxElectionMs, () => world.Leader is not null),
+                $"nobody leads after {preferred.Id} has crashed"
+            );
             preferred.Start();
             long startMs = world.Events.NowMs;
             WaitUntilItLeads();
 
             // The leader's clock may run fast.
             long waitedMs = world.Events.NowMs - startMs;
-            SimAssert.That(waitedMs >= delayMs * 100 / (100 + world.Profile.MaxDriftPercent),
-                $"{preferred.Id} keeps crashing, but leads again after {waitedMs} ms instead of {delayMs}");
+            SimAssert.That(
+                waitedMs >= delayMs * 100 / (100 + world.Profile.MaxDriftPercent),
+                $"{preferred.Id} keeps crashing, but leads again after {waitedMs} ms instead of {delayMs}"
+            );
         }
 
         world.Coverage.Hit("preferred member waited longer after its second crash");
 
-        void WaitUntilItLeads() => SimAssert.That(world.Within(MaxReturnMs, () => preferred.Replica?.Core.IsEstablishedLeader == true),
-            $"{preferred.Id} is preferred and healthy, but does not get leadership");
+        void WaitUntilItLeads() =>
+            SimAssert.That(
+                world.Within(MaxReturnMs, () => preferred.Replica?.Core.IsEstablishedLeader == true),
+                $"{preferred.Id} is preferred and healthy, but does not get leadership"
+            );
     }
 }

@@ -7,7 +7,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Injects I/O errors, full disks and bit rot into disks that are in use, and checks the consequences.</summary>
+/// <summary>
+/// Injects I/O errors, full disks and bit rot into disks that are in use, and checks the consequences.
+/// </summary>
 internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
 {
     private const int NoSpace = 28;
@@ -16,9 +18,9 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
 
     private readonly RandomStream _random = new RandomStream(world.Seed, "disk trouble");
 
-    // The durable state of each machine when its disk was damaged, by machine number. A machine must not restart with less data than it had before the damage.
-    // A damaged log may lose data only if a power cut also loses the record of how far the log is durable. Startup then cannot tell damage at the end of the
-    // log from an interrupted write.
+    // The durable state of each machine when its disk was damaged, by machine number. A machine must not restart with
+    // less data than it had before the damage. A damaged log may lose data only if a power cut also loses the record of
+    // how far the log is durable. Startup then cannot tell damage at the end of the log from an interrupted write.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     /// <summary>Starts the process on a machine.</summary>
@@ -50,7 +52,10 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
         }
         catch (DataDirectoryException exception)
         {
-            throw new SimulationFailureException($"machine {machine.Id} finds its data damaged, although nothing damaged it: {exception.Message}", exception);
+            throw new SimulationFailureException(
+                $"machine {machine.Id} finds its data damaged, although nothing damaged it: {exception.Message}",
+                exception
+            );
         }
 
         return false;
@@ -70,9 +75,12 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
                 return false;
             }
 
-            // If a disk error caused no exception, the process retried or ignored it. Continuing after a disk error is unsafe, because the disk's contents are
-            // unknown.
-            SimAssert.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
+            // If a disk error caused no exception, the process retried or ignored it. Continuing after a disk error is
+            // unsafe, because the disk's contents are unknown.
+            SimAssert.That(
+                machine.Disk.IoErrors == 0,
+                $"the disk of {machine.Id} failed with EIO, but its node keeps running"
+            );
             return true;
         }
         catch (Exception exception) when (machine.Deployed?.Expects(exception) == true)
@@ -85,10 +93,14 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
         }
         catch (StorageIoException exception)
         {
-            // A node must keep running on a full disk, because only writes that need more space fail. A node may stop after an injected ENOSPC, because an
-            // injected error can also fail a sync and leave the disk's contents unknown.
+            // A node must keep running on a full disk, because only writes that need more space fail. A node may stop
+            // after an injected ENOSPC, because an injected error can also fail a sync and leave the disk's contents
+            // unknown.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
-            SimAssert.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
+            SimAssert.That(
+                exception.Errno != NoSpace || isPlanned,
+                $"{machine.Id} stops because its disk is full: {exception.Message}"
+            );
             world.Coverage.Hit("log failed");
             world.Coverage.Hit("log failed on a full disk", exception.Errno == NoSpace ? 1 : 0);
             machine.Kill($"exit code 4: {exception.Message}");
@@ -122,15 +134,17 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // After a power cut, the node mistook the damaged end of its log for an interrupted write, and started anyway. The node noticed the loss later,
-            // when a heartbeat carried a commit index beyond the end of the node's durable log.
+            // After a power cut, the node mistook the damaged end of its log for an interrupted write, and started
+            // anyway. The node noticed the loss later, when a heartbeat carried a commit index beyond the end of the
+            // node's durable log.
             Replace(machine, exception);
             world.Coverage.Hit("lost entries noticed, node replaced");
             return false;
         }
     }
 
-    // A damaged data directory must not be repaired by hand. An operator inserts an empty disk, and the machine joins again.
+    // A damaged data directory must not be repaired by hand. An operator inserts an empty disk, and the machine joins
+    // again.
     private void Replace(SimulatedMachine machine, Exception exception)
     {
         machine.Kill($"exit code 3: {exception.Message}");
@@ -141,9 +155,16 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
     {
         SimulatedMachine machine = world.DrawPresent(_random);
         bool isLasting = _random.OneIn(2);
-        int errno = _random.Below(4) switch { 0 => QuotaExceeded, 1 => NoSpace, _ => IoError };
+        int errno = _random.Below(4) switch
+        {
+            0 => QuotaExceeded,
+            1 => NoSpace,
+            _ => IoError,
+        };
         machine.Disk.FailAfter(_random.Between(1, 60), errno, isLasting ? long.MaxValue : _random.Between(1, 3));
-        world.Trace.Print($"{machine.Id}'s disk is about to fail {(isLasting ? "permanently" : "briefly")} with errno {errno}");
+        world.Trace.Print(
+            $"{machine.Id}'s disk is about to fail {(isLasting ? "permanently" : "briefly")} with errno {errno}"
+        );
         RestartLater(machine);
     }
 
@@ -165,10 +186,16 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
 
     public void Rot() => Rot(world.DrawPresent(_random));
 
-    // Damages a disk, whether its process runs or not. A machine with a damaged disk counts as lost, since any later read may hit the damage.
+    // Damages a disk, whether its process runs or not. A machine with a damaged disk counts as lost, since any later
+    // read may hit the damage.
     public void Rot(SimulatedMachine machine)
     {
-        if (membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !membership.Budget.CanLose([machine]))
+        if (
+            membership.IsChangingVoters
+            || machine.IsDamaged
+            || machine.Replica is not { } replica
+            || !membership.Budget.CanLose([machine])
+        )
         {
             return;
         }
@@ -199,20 +226,25 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
             SimAssert.That(
                 machine.Replica!.Core.LastEntry.Index >= durable && machine.Replica.Core.Term >= term,
                 $"{machine.Id} keeps running with a log up to {machine.Replica.Core.LastEntry} in term {machine.Replica.Core.Term}, although {durable} was "
-                    + $"durable in term {term} before its disk was damaged");
+                    + $"durable in term {term} before its disk was damaged"
+            );
             world.Coverage.Hit("damaged disk repaired or harmless");
         }
     }
 
     private void CheckKnown(SimulatedMachine machine)
     {
-        if (_known.TryGetValue(machine.Number, out (long Committed, long Term, long SectorsLost) known) && known.SectorsLost == machine.Disk.SectorsLost)
+        if (
+            _known.TryGetValue(machine.Number, out (long Committed, long Term, long SectorsLost) known)
+            && known.SectorsLost == machine.Disk.SectorsLost
+        )
         {
             (EntryId last, long term) = (machine.Replica!.Core.LastEntry, machine.Replica.Core.Term);
             SimAssert.That(
                 last.Index >= known.Committed && term >= known.Term,
                 $"{machine.Id} starts with a log up to {last} in term {term}, although committed entry {known.Committed} was durable here in term "
-                    + $"{known.Term} when its disk was damaged");
+                    + $"{known.Term} when its disk was damaged"
+            );
             world.Coverage.Hit("node started from a disk damaged in use");
         }
     }

@@ -6,8 +6,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>The faults of a run and their strength. The seed switches each fault on or off independently. A few strong faults can expose bugs that stay hidden
-/// when all faults are on ("swarm testing", Groce et al., ISSTA 2012).</summary>
+/// <summary>
+/// The faults of a run and their strength. The seed switches each fault on or off independently. A few strong faults
+/// can expose bugs that stay hidden when all faults are on ("swarm testing", Groce et al., ISSTA 2012).
+/// </summary>
 public sealed record FaultProfile
 {
     private const LinkFaultKinds AllLinkFaults = (LinkFaultKinds)((2 * (int)LinkFaultKinds.Reconnect) - 1);
@@ -27,7 +29,10 @@ public sealed record FaultProfile
     /// <summary>How many log writes in a thousand hang, for up to three seconds.</summary>
     public int DiskStallPerMille { get; init; }
 
-    /// <summary>How many loop iterations in a thousand start late, because the thread is syncing the log, applying entries or completing requests.</summary>
+    /// <summary>
+    /// How many loop iterations in a thousand start late, because the thread is syncing the log, applying entries or
+    /// completing requests.
+    /// </summary>
     public int LoopStallPerMille { get; init; }
 
     /// <summary>The simulated time to write or drop one key version, in microseconds; 0 for no delay.</summary>
@@ -48,7 +53,10 @@ public sealed record FaultProfile
     /// <summary>Whether each machine has a random leader priority of -1, 0 or 1.</summary>
     public bool HasPriorities { get; init; }
 
-    /// <summary>The total request rate of all clients, per virtual second. If the rate is 0, each client waits a random time after each response.</summary>
+    /// <summary>
+    /// The total request rate of all clients, per virtual second. If the rate is 0, each client waits a random time
+    /// after each response.
+    /// </summary>
     public int OperationsPerSecond { get; init; }
 
     /// <summary>The faults during DNS discovery; null if the run uses a static list of initial members.</summary>
@@ -57,7 +65,10 @@ public sealed record FaultProfile
     /// <summary>The number of zones that the machines are spread over; 0 for none.</summary>
     public int Zones { get; init; }
 
-    /// <summary>The lowest concurrency limit of fair queuing, in seats; 0 for a run without fair queuing and without a greedy client.</summary>
+    /// <summary>
+    /// The lowest concurrency limit of fair queuing, in seats; 0 for a run without fair queuing and without a greedy
+    /// client.
+    /// </summary>
     public int MinSeats { get; init; }
 
     /// <summary>The services and their clients; null in a run whose clients use the replicas directly.</summary>
@@ -86,7 +97,8 @@ public sealed record FaultProfile
                 ReplayPerMille: Sometimes(random, 500),
                 MaxDelayUs: random.OneIn(2) ? 300 : random.Between(300, 60_000),
                 SlowPerMille: Sometimes(random, 50),
-                IsOrdered: network.OneIn(2)),
+                IsOrdered: network.OneIn(2)
+            ),
             LinkFaults = (LinkFaultKinds)network.Between(1, (int)AllLinkFaults),
         };
         profile = profile
@@ -112,7 +124,9 @@ public sealed record FaultProfile
         RandomStream intruder = new(seed, "intruder");
         profile = profile with
         {
-            MinSeats = seed % 28 is 3 or 21 or 23 or 25 ? 1 << new RandomStream(seed, "fault profile of queues").Below(4) : 0,
+            MinSeats = seed % 28 is 3 or 21 or 23 or 25
+                ? 1 << new RandomStream(seed, "fault profile of queues").Below(4)
+                : 0,
             Zones = zones.OneIn(3) ? (int)zones.Between(2, 4) : 0,
             KeptLogBytes = logs.OneIn(2) ? 0 : logs.Between(4 << 10, 128 << 10),
             ApplyUsPerStep = Sometimes(new RandomStream(seed, "fault profile of processors"), 20, 100),
@@ -141,7 +155,11 @@ public sealed record FaultProfile
     public int MeanMs(Fault fault) => Faults.GetValueOrDefault(fault);
 
     /// <summary>Sets the mean interval of a fault, in milliseconds; 0 switches it off.</summary>
-    public FaultProfile With(Fault fault, int meanMs) => this with { Faults = meanMs == 0 ? Faults.Remove(fault) : Faults.SetItem(fault, meanMs) };
+    public FaultProfile With(Fault fault, int meanMs) =>
+        this with
+        {
+            Faults = meanMs == 0 ? Faults.Remove(fault) : Faults.SetItem(fault, meanMs),
+        };
 
     public FaultProfile WithIf(bool isOn, Fault fault) => With(fault, isOn ? fault.UsualMs : 0);
 
@@ -151,15 +169,25 @@ public sealed record FaultProfile
     public FaultProfile WithFaultsOf(FaultProfile other, params Fault[] faults) =>
         faults.Aggregate(this, (profile, fault) => profile.With(fault, other.MeanMs(fault)));
 
-    /// <summary>Adds a fault to a profile that was not made for it: provides what the fault needs, and removes what conflicts with it.</summary>
+    /// <summary>
+    /// Adds a fault to a profile that was not made for it: provides what the fault needs, and removes what conflicts
+    /// with it.
+    /// </summary>
     public FaultProfile Add(Fault fault)
     {
         Fault[] quarantines = [Fault.FalseHashes, Fault.CorruptState];
         Fault[] changesOfMembers = [Fault.Membership, Fault.DiskLoss, Fault.DiskDamage, Fault.FileLoss];
-        FaultProfile profile = this with { Services = Services is null ? null : Services with { HasMachineFaults = true } };
+        FaultProfile profile = this with
+        {
+            Services = Services is null ? null : Services with { HasMachineFaults = true },
+        };
         if (quarantines.Contains(fault))
         {
-            profile = profile.Without([.. quarantines, .. changesOfMembers]) with { Machines = Math.Max(3, Machines), Discovery = null };
+            profile = profile.Without([.. quarantines, .. changesOfMembers]) with
+            {
+                Machines = Math.Max(3, Machines),
+                Discovery = null,
+            };
         }
         else if (changesOfMembers.Contains(fault))
         {
@@ -179,5 +207,6 @@ public sealed record FaultProfile
 
     private static int Sometimes(RandomStream random, int most) => random.OneIn(2) ? 0 : (int)random.Between(1, most);
 
-    private static int Sometimes(RandomStream random, int least, int most) => random.OneIn(2) ? 0 : (int)random.Between(least, most);
+    private static int Sometimes(RandomStream random, int least, int most) =>
+        random.OneIn(2) ? 0 : (int)random.Between(least, most);
 }

@@ -5,8 +5,11 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Another program deletes or replaces files of a running node, or takes its whole directory away for a while. The machine counts as damaged until
-/// its files are back. From then on, its disk must again hold everything that the node has promised.</summary>
+/// <summary>
+/// Another program deletes or replaces files of a running node, or takes its whole directory away for a while. The
+/// machine counts as damaged until its files are back. From then on, its disk must again hold everything that the node
+/// has promised.
+/// </summary>
 internal sealed class FileLossFault
 {
     private const string Root = SimulatedMachine.DataPath;
@@ -30,7 +33,12 @@ internal sealed class FileLossFault
     public void Strike()
     {
         SimulatedMachine machine = _world.DrawPresent(_random);
-        if (_world.Membership.IsChangingVoters || machine.IsDamaged || !machine.IsUp || !_world.Membership.Budget.CanLose([machine]))
+        if (
+            _world.Membership.IsChangingVoters
+            || machine.IsDamaged
+            || !machine.IsUp
+            || !_world.Membership.Budget.CanLose([machine])
+        )
         {
             return;
         }
@@ -62,16 +70,25 @@ internal sealed class FileLossFault
         if (_movedAway.Remove(machine.Number, out object? directory))
         {
             _world.Trace.Print($"{machine.Id}'s directory is moved back");
-            _world.Coverage.Hit("node without its directory stayed out of service", machine.Replica?.Status.LostFiles?.Obstacle is null ? 0 : 1);
+            _world.Coverage.Hit(
+                "node without its directory stayed out of service",
+                machine.Replica?.Status.LostFiles?.Obstacle is null ? 0 : 1
+            );
             machine.Disk.Exchange(Root, directory);
         }
     }
 
-    // A file is never replaced by an older copy of itself, because a node that ends before it notices that cannot be safe.
+    // A file is never replaced by an older copy of itself, because a node that ends before it notices that cannot be
+    // safe.
     private void Remove(SimulatedMachine machine)
     {
         SimulatedDisk disk = machine.Disk;
-        string[] files = [.. Subdirectories.Append(Root).SelectMany(directory => disk.ListFiles(directory).Select(name => $"{directory}/{name}"))];
+        string[] files =
+        [
+            .. Subdirectories
+                .Append(Root)
+                .SelectMany(directory => disk.ListFiles(directory).Select(name => $"{directory}/{name}")),
+        ];
         string first = files[_random.Below(files.Length)];
         foreach (string file in files.Where(file => file == first || _random.OneIn(4)))
         {
@@ -93,7 +110,9 @@ internal sealed class FileLossFault
         }
     }
 
-    /// <summary>Does what the log's thread does after a sleep. A busy node notices the loss earlier, by itself.</summary>
+    /// <summary>
+    /// Does what the log's thread does after a sleep. A busy node notices the loss earlier, by itself.
+    /// </summary>
     private void CheckFiles(SimulatedMachine machine)
     {
         GuardedFileSystem files = machine.Directory.Guard();
@@ -112,7 +131,10 @@ internal sealed class FileLossFault
         machine.IsDamaged = false;
         machine.HasLostFiles = false;
         long durable = machine.Replica!.Core.DurableIndex;
-        SimAssert.That(_world.Invariants.IsEntryDurable(machine, durable), $"{machine.Id} has its files back, but its disk lacks entry {durable}");
+        SimAssert.That(
+            _world.Invariants.IsEntryDurable(machine, durable),
+            $"{machine.Id} has its files back, but its disk lacks entry {durable}"
+        );
         _world.Trace.Print($"{machine.Id} has its files back");
         _world.Coverage.Hit("vanished files were back in time");
     }

@@ -3,7 +3,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Makes the leader's links drop only large frames, as a wrong MTU does. Its heartbeats still arrive, but its entries do not.</summary>
+/// <summary>
+/// Makes the leader's links drop only large frames, as a wrong MTU does. Its heartbeats still arrive, but its entries
+/// do not.
+/// </summary>
 internal sealed class LargeFrameFault(SimulatedWorld world)
 {
     private const int MaxFrameBytes = 1450;
@@ -29,7 +32,9 @@ internal sealed class LargeFrameFault(SimulatedWorld world)
             world.Network.LimitFrames(other.LinkId, machine.LinkId, isBothWays ? MaxFrameBytes : 0);
         }
 
-        world.Trace.Print($"the links {(isBothWays ? "of" : "from")} {machine.Id} drop frames above {MaxFrameBytes} bytes");
+        world.Trace.Print(
+            $"the links {(isBothWays ? "of" : "from")} {machine.Id} drop frames above {MaxFrameBytes} bytes"
+        );
     }
 
     private void Reopened(NodeId from, NodeId to, PeerChannel channel)

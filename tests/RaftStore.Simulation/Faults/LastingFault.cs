@@ -5,8 +5,11 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Combines random faults that nobody repairs, while a client overwrites a few keys and then the voters restart. Other faults end so soon that a
-/// cluster can wait them out. Puts must succeed if a majority is healthy, history must stay if a majority has space, and a ready node must commit.</summary>
+/// <summary>
+/// Combines random faults that nobody repairs, while a client overwrites a few keys and then the voters restart. Other
+/// faults end so soon that a cluster can wait them out. Puts must succeed if a majority is healthy, history must stay
+/// if a majority has space, and a ready node must commit.
+/// </summary>
 internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFrames)
 {
     private const int Rounds = 3;
@@ -16,10 +19,16 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
     /// <summary>The longest value, and also the lowest quota that the store accepts.</summary>
     private const int MaxValueBytes = 16 << 10;
 
-    /// <summary>The time limit for a commit: an attempt on each voter, the stall timeout, an election, and a margin for slow clocks.</summary>
+    /// <summary>
+    /// The time limit for a commit: an attempt on each voter, the stall timeout, an election, and a margin for slow
+    /// clocks.
+    /// </summary>
     private const long MaxRecoveryMs = 25_000;
 
-    /// <summary>The leader waits for this long before it compacts history for the lack of a silent voter. It includes a margin for slow clocks.</summary>
+    /// <summary>
+    /// The leader waits for this long before it compacts history for the lack of a silent voter. It includes a margin
+    /// for slow clocks.
+    /// </summary>
     private const long MaxGiveUpMs = 40_000;
 
     private const long MaxRestartMs = 3_000;
@@ -37,17 +46,24 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         }
 
         // From now on, only a lack of space can compact history.
-        byte[] keepHistory = SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyAge")!, KvLimits.None)]);
-        SimAssert.That(cluster.Retry(MaxRecoveryMs, () => cluster.TryWrite(cluster.Voters[0], keepHistory)), "a healthy cluster refuses a setting");
+        byte[] keepHistory = SettingsCommand.Encode([
+            new KvSettingChange(KvSetting.Find("historyAge")!, KvLimits.None),
+        ]);
+        SimAssert.That(
+            cluster.Retry(MaxRecoveryMs, () => cluster.TryWrite(cluster.Voters[0], keepHistory)),
+            "a healthy cluster refuses a setting"
+        );
         for (int i = 0; i < Rounds; i++)
         {
             RunRound(cluster);
         }
     }
 
-    private static string Describe(SimulatedMachine machine) => machine.Replica is not { View: { } view } replica ? $"{machine.Id} has no state"
-        : $"{machine.Id} {replica.Core.Role}, log up to {replica.Core.LastEntry}, commit {replica.Core.CommitIndex}, history of {view.HistoryBytes} bytes "
-            + $"from revision {view.CompactedRevision}{(replica.Status.HasLogSpace ? "" : $", log full {replica.Status.DiskShortage}")}";
+    private static string Describe(SimulatedMachine machine) =>
+        machine.Replica is not { View: { } view } replica
+            ? $"{machine.Id} has no state"
+            : $"{machine.Id} {replica.Core.Role}, log up to {replica.Core.LastEntry}, commit {replica.Core.CommitIndex}, history of {view.HistoryBytes} bytes "
+                + $"from revision {view.CompactedRevision}{(replica.Status.HasLogSpace ? "" : $", log full {replica.Status.DiskShortage}")}";
 
     private void RunRound(ConvergedCluster cluster)
     {
@@ -64,21 +80,35 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
 
         bool hasSpace = end is null ? cluster.IsMajority(voters.Except(small)) : doOthersHaveSpace;
         long limitMs = hasSpace ? MaxRecoveryMs : MaxRecoveryMs + MaxGiveUpMs;
-        SimAssert.That(Write(cluster, voters, limitMs) || !isSurvivable, $"puts keep failing while {what}: {string.Join("; ", voters.Select(Describe))}");
-        world.Coverage.Hit("leader whose entries reached no majority gave way", victim.Replica?.Core.StepDownReason == StepDownReason.Stalled ? 1 : 0);
-        world.Coverage.Hit("history gave way to small disks", voters.Count(voter => voter.Replica?.Status.DiskCompactedRevision > 0));
+        SimAssert.That(
+            Write(cluster, voters, limitMs) || !isSurvivable,
+            $"puts keep failing while {what}: {string.Join("; ", voters.Select(Describe))}"
+        );
+        world.Coverage.Hit(
+            "leader whose entries reached no majority gave way",
+            victim.Replica?.Core.StepDownReason == StepDownReason.Stalled ? 1 : 0
+        );
+        world.Coverage.Hit(
+            "history gave way to small disks",
+            voters.Count(voter => voter.Replica?.Status.DiskCompactedRevision > 0)
+        );
         world.RunFor(MaxNoticeMs);
 
         // Nodes that refuse puts for lack of space still report ready, by design.
         bool mayLackSpace = !isSurvivable && small.Length > 0;
         foreach (SimulatedMachine machine in mayLackSpace ? [] : world.Present)
         {
-            SimAssert.That(!cluster.IsReady(machine) || cluster.PutsWithin(limitMs, machine, 1),
-                $"{machine.Id} reports ready, but cannot commit while {what}: {string.Join("; ", voters.Select(Describe))}");
+            SimAssert.That(
+                !cluster.IsReady(machine) || cluster.PutsWithin(limitMs, machine, 1),
+                $"{machine.Id} reports ready, but cannot commit while {what}: {string.Join("; ", voters.Select(Describe))}"
+            );
         }
 
         Array.ForEach(voters, Restart);
-        SimAssert.That(!hasSpace || CompactedRevision() <= compacted, $"history is lost although a majority has space, while {what}");
+        SimAssert.That(
+            !hasSpace || CompactedRevision() <= compacted,
+            $"history is lost although a majority has space, while {what}"
+        );
         end?.Invoke();
         FreeDisks();
         world.RunFor(MaxNoticeMs);
@@ -115,7 +145,11 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         return machines;
     }
 
-    private (string What, bool IsSurvivable, Action? End) Inject(ConvergedCluster cluster, SimulatedMachine victim, bool doOthersHaveSpace)
+    private (string What, bool IsSurvivable, Action? End) Inject(
+        ConvergedCluster cluster,
+        SimulatedMachine victim,
+        bool doOthersHaveSpace
+    )
     {
         // Without a spare voter, a node that lacks space refuses puts by design, and still reports ready.
         switch (_random.Below(6))
@@ -147,18 +181,31 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         }
     }
 
-    /// <summary>Writes through one machine, and moves to the next after each failure, as the client library does.</summary>
+    /// <summary>
+    /// Writes through one machine, and moves to the next after each failure, as the client library does.
+    /// </summary>
     /// <returns>False if a put has failed for too long.</returns>
     private bool Write(ConvergedCluster cluster, SimulatedMachine[] machines, long limitMs)
     {
         (int mostBytes, int place) = (MaxValueBytes >> (3 * _random.Below(2)), _random.Below(machines.Length));
-        for (long endMs = world.Events.NowMs + WriteMs; world.Events.NowMs < endMs; world.RunFor(_random.Between(0, 200)))
+        for (
+            long endMs = world.Events.NowMs + WriteMs;
+            world.Events.NowMs < endMs;
+            world.RunFor(_random.Between(0, 200))
+        )
         {
             // Random characters hardly compress.
-            byte[] value = [.. Enumerable.Range(0, (int)_random.Between(1, mostBytes)).Select(_ => (byte)_random.Between('!', '~'))];
+            byte[] value =
+            [
+                .. Enumerable.Range(0, (int)_random.Between(1, mostBytes)).Select(_ => (byte)_random.Between('!', '~')),
+            ];
             string key = $"lasting{_random.Below(Keys)}";
             int attempts = 0;
-            if (!cluster.Retry(limitMs, () => cluster.TryPut(machines[(place + attempts++) % machines.Length], key, value)))
+            if (
+                !cluster.Retry(limitMs, () =>
+                    cluster.TryPut(machines[(place + attempts++) % machines.Length], key, value)
+                )
+            )
             {
                 return false;
             }

@@ -7,7 +7,9 @@ namespace RaftStore.Simulation.Faults;
 /// <summary>Ends the terms of leaders in every possible way, and delays their followers.</summary>
 internal sealed class LeaderFaults
 {
-    /// <summary>The shortest term of <see cref="Churn"/>. A new leader first records the passing of time after 100 ms.</summary>
+    /// <summary>
+    /// The shortest term of <see cref="Churn"/>. A new leader first records the passing of time after 100 ms.
+    /// </summary>
     private const long MinTermMs = 150;
 
     private const long MaxFaultMs = 3_000;
@@ -36,23 +38,31 @@ internal sealed class LeaderFaults
     }
 
     /// <summary>Replaces one leader after another. There is no other fault meanwhile.</summary>
-    /// <param name="isOver">Called after each term, with the milliseconds that its leader worked undisturbed. Returns true to stop.</param>
+    /// <param name="isOver">
+    /// Called after each term, with the milliseconds that its leader worked undisturbed. Returns true to stop.
+    /// </param>
     public void Churn(Func<long, bool> isOver)
     {
         RandomStream churn = new(_world.Seed, "churn");
         long maxTermMs = MaxTermsMs[churn.Below(MaxTermsMs.Length)];
         TermEnd way = (TermEnd)churn.Below((int)TermEnd.Outage + 1);
         _world.Trace.Print($"from now on, each term ends within {maxTermMs} ms: {way}");
-        for (long term = long.MaxValue, ledMs = 0; !isOver(ledMs);)
+        for (long term = long.MaxValue, ledMs = 0; !isOver(ledMs); )
         {
-            SimAssert.That(_world.Within(MaxElectionMs, () => _world.Leader is not null), "a healthy cluster elects no leader");
+            SimAssert.That(
+                _world.Within(MaxElectionMs, () => _world.Leader is not null),
+                "a healthy cluster elects no leader"
+            );
             SimulatedMachine leader = _world.Leader!;
             long before = term;
             term = leader.Replica!.Core.Term;
             long termMs = _random.Between(MinTermMs, maxTermMs);
             bool hasLasted = !_world.Within(termMs, () => leader.Replica?.Core.IsEstablishedLeader != true);
             ledMs = hasLasted && term > before ? termMs : 0;
-            _world.Coverage.Hit("leader of abandoned leases lasted less than a second", ledMs is > 0 and < 1000 ? 1 : 0);
+            _world.Coverage.Hit(
+                "leader of abandoned leases lasted less than a second",
+                ledMs is > 0 and < 1000 ? 1 : 0
+            );
             if (leader.IsUp)
             {
                 Replace(leader, way);
@@ -128,7 +138,8 @@ internal sealed class LeaderFaults
             return;
         }
 
-        SimulatedMachine[] victims = way == TermEnd.Outage ? [.. _world.Machines.Where(machine => machine.IsUp)] : [leader];
+        SimulatedMachine[] victims =
+            way == TermEnd.Outage ? [.. _world.Machines.Where(machine => machine.IsUp)] : [leader];
         Array.ForEach(victims, way == TermEnd.Kill ? victim => victim.Kill("killed") : victim => victim.PowerCut());
         Array.ForEach(victims, victim => victim.StartAfter(DrawUs(mostMs: 50)));
         _world.Within(MaxFaultMs, () => Array.TrueForAll(victims, victim => victim.IsUp));

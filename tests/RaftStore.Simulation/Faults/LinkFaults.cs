@@ -4,7 +4,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Injects the link faults that the run's profile enables. Each ends by itself after a while, or when the whole network is repaired.</summary>
+/// <summary>
+/// Injects the link faults that the run's profile enables. Each ends by itself after a while, or when the whole network
+/// is repaired.
+/// </summary>
 internal sealed class LinkFaults
 {
     private const long MaxLastsUs = 6_000_000;
@@ -74,8 +77,11 @@ internal sealed class LinkFaults
         Deal(others, left, right);
         if (left.Count > 0 && right.Count > 0)
         {
-            Raise(Partition.Between(left, right), "network split with a bridge",
-                $"the network is split, and only {bridge} reaches both sides: {Names(left)} | {Names(right)}");
+            Raise(
+                Partition.Between(left, right),
+                "network split with a bridge",
+                $"the network is split, and only {bridge} reaches both sides: {Names(left)} | {Names(right)}"
+            );
         }
     }
 
@@ -99,8 +105,14 @@ internal sealed class LinkFaults
             }
         }
 
-        string how = isDeaf && isMute ? "machine isolated" : isDeaf ? "machine could not receive" : "machine could not send";
-        string effect = isDeaf && isMute ? "neither receives nor sends" : isDeaf ? "receives nothing" : "sends nothing";
+        string how =
+            isDeaf && isMute ? "machine isolated"
+            : isDeaf ? "machine could not receive"
+            : "machine could not send";
+        string effect =
+            isDeaf && isMute ? "neither receives nor sends"
+            : isDeaf ? "receives nothing"
+            : "sends nothing";
         Raise(new Partition(directions), how, $"{alone} is cut off: it {effect}");
     }
 
@@ -142,7 +154,8 @@ internal sealed class LinkFaults
         }
     }
 
-    // Disconnects machines one by one, then reconnects them in a different order, so that the connected majority keeps changing.
+    // Disconnects machines one by one, then reconnects them in a different order, so that the connected majority keeps
+    // changing.
     private void Swizzle()
     {
         List<NodeId> all = Present();

@@ -16,22 +16,34 @@ internal sealed class OperatorMistakes(SimulatedWorld world, string stream)
     // The copies run at new addresses for a while. Their --cluster lists them in place of their originals.
     public void Clone()
     {
-        List<DeployedNode> copies = [.. Some(_cluster.Originals, least: 1).Where(node => node.Machine.IsUp).Select(_cluster.AddCopyOf)];
+        List<DeployedNode> copies =
+        [
+            .. Some(_cluster.Originals, least: 1).Where(node => node.Machine.IsUp).Select(_cluster.AddCopyOf),
+        ];
         long lifeUs = _random.Between(2_000_000, 10_000_000);
         foreach (DeployedNode copy in copies)
         {
-            copy.Group = [.. _cluster.Originals.Select(original => copies.Find(other => other.Name == original.Name) ?? original)];
+            copy.Group =
+            [
+                .. _cluster.Originals.Select(original => copies.Find(other => other.Name == original.Name) ?? original),
+            ];
             copy.StartAfter(_random.Between(1, 1_000_000));
             world.Events.After(lifeUs, () => _cluster.Remove(copy));
         }
     }
 
-    // Restores the image of one disk, and saves an image of another. Only one disk at a time is behind, so that a quorum remains.
+    // Restores the image of one disk, and saves an image of another. Only one disk at a time is behind, so that a
+    // quorum remains.
     public void RollBack()
     {
         DeployedNode node = Any(_cluster.Originals);
-        if (node.Machine.Replica is { } replica && _images.TryGetValue(node.Machine, out SimulatedDisk? image) && !_cluster.Rules.IsDiskBehind
-            && replica.Status.Configuration.Members.Length == _cluster.Originals.Count && (replica.Status.Role != RaftRole.Leader || _random.OneIn(4)))
+        if (
+            node.Machine.Replica is { } replica
+            && _images.TryGetValue(node.Machine, out SimulatedDisk? image)
+            && !_cluster.Rules.IsDiskBehind
+            && replica.Status.Configuration.Members.Length == _cluster.Originals.Count
+            && (replica.Status.Role != RaftRole.Leader || _random.OneIn(4))
+        )
         {
             _cluster.Rules.RollsBack(node.Machine);
             node.Restart("its disk is rolled back");
@@ -63,5 +75,9 @@ internal sealed class OperatorMistakes(SimulatedWorld world, string stream)
 
     /// <summary>All nodes, or a random part of them, in a random order.</summary>
     private List<DeployedNode> Some(IReadOnlyList<DeployedNode> nodes, int least) =>
-        [.. nodes.OrderBy(_ => _random.NextBits()).Take(_random.OneIn(2) ? nodes.Count : (int)_random.Between(least, nodes.Count))];
+        [
+            .. nodes
+                .OrderBy(_ => _random.NextBits())
+                .Take(_random.OneIn(2) ? nodes.Count : (int)_random.Between(least, nodes.Count)),
+        ];
 }

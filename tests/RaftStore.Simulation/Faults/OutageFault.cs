@@ -4,8 +4,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Stops all machines at once, and brings them back slowly, in a random order. Members of random kinds join before. The fault has no checks of its
-/// own: the invariants of every process apply.</summary>
+/// <summary>
+/// Stops all machines at once, and brings them back slowly, in a random order. Members of random kinds join before. The
+/// fault has no checks of its own: the invariants of every process apply.
+/// </summary>
 internal sealed class OutageFault(SimulatedWorld world, MembershipWorkload membership)
 {
     private const int MaxJoiners = 3;
@@ -42,7 +44,10 @@ internal sealed class OutageFault(SimulatedWorld world, MembershipWorkload membe
         {
             world.RunFor(_random.Between(0, MaxPauseMs));
             world.Coverage.Hit("all machines with services stopped at once");
-            List<SimulatedMachine> stopped = [.. world.Present.Where(machine => machine.IsUp).OrderBy(_ => _random.NextBits())];
+            List<SimulatedMachine> stopped =
+            [
+                .. world.Present.Where(machine => machine.IsUp).OrderBy(_ => _random.NextBits()),
+            ];
             stopped.ForEach(_random.OneIn(2) ? machine => machine.PowerCut() : machine => machine.Kill("killed"));
             foreach (SimulatedMachine machine in stopped)
             {

@@ -4,7 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Simulates an operator who replaces quarantined machines. The operator takes some time, and may first try a restart, which does not help.</summary>
+/// <summary>
+/// Simulates an operator who replaces quarantined machines. The operator takes some time, and may first try a restart,
+/// which does not help.
+/// </summary>
 internal sealed class QuarantineOperator(SimulatedWorld world)
 {
     private const string MarkPath = $"{SimulatedMachine.DataPath}/{QuarantineMarker.Name}";
@@ -15,19 +18,19 @@ internal sealed class QuarantineOperator(SimulatedWorld world)
     private readonly Dictionary<SimulatedMachine, int> _quarantined = [];
 
     public void Start() => world.Events.After(_random.Between(100_000, 1_000_000), () =>
-    {
-        foreach (SimulatedMachine machine in world.Present)
         {
-            Observe(machine);
-        }
+            foreach (SimulatedMachine machine in world.Present)
+            {
+                Observe(machine);
+            }
 
-        if (_quarantined.Count > 0 && _random.OneIn(3))
-        {
-            Act();
-        }
+            if (_quarantined.Count > 0 && _random.OneIn(3))
+            {
+                Act();
+            }
 
-        Start();
-    });
+            Start();
+        });
 
     private void Observe(SimulatedMachine machine)
     {
@@ -38,9 +41,13 @@ internal sealed class QuarantineOperator(SimulatedWorld world)
 
         if (replica.Status.Divergence is not { } report)
         {
-            // If the node crashes before its quarantine marker is durable, it detects the fault again after the restart.
+            // If the node crashes before its quarantine marker is durable, it detects the fault again after the
+            // restart.
             bool wasQuarantined = _quarantined.Remove(machine, out int incarnation);
-            SimAssert.That(!wasQuarantined || incarnation != machine.Incarnation, $"{machine.Id} has left its quarantine");
+            SimAssert.That(
+                !wasQuarantined || incarnation != machine.Incarnation,
+                $"{machine.Id} has left its quarantine"
+            );
             return;
         }
 
@@ -51,12 +58,18 @@ internal sealed class QuarantineOperator(SimulatedWorld world)
         }
 
         _quarantined[machine] = machine.Incarnation;
-        world.Coverage.Hit("quarantined node's log was full", replica.Status.HasLogSpace && !replica.Core.Capacity.InLog ? 1 : 0);
+        world.Coverage.Hit(
+            "quarantined node's log was full",
+            replica.Status.HasLogSpace && !replica.Core.Capacity.InLog ? 1 : 0
+        );
     }
 
     private void Act()
     {
-        SimulatedMachine[] running = [.. world.Present.Where(machine => machine.IsUp && _quarantined.ContainsKey(machine))];
+        SimulatedMachine[] running =
+        [
+            .. world.Present.Where(machine => machine.IsUp && _quarantined.ContainsKey(machine)),
+        ];
         if (running.Length == 0)
         {
             return;
@@ -65,7 +78,9 @@ internal sealed class QuarantineOperator(SimulatedWorld world)
         SimulatedMachine chosen = running[_random.Below(running.Length)];
         if (!world.Membership.Budget.CanLose(_quarantined.Keys))
         {
-            Release(running.FirstOrDefault(machine => !world.Invariants.Corruption.IsIn(machine.Replica!.View)) ?? chosen);
+            Release(
+                running.FirstOrDefault(machine => !world.Invariants.Corruption.IsIn(machine.Replica!.View)) ?? chosen
+            );
         }
         else if (_random.OneIn(3) && chosen.Disk.FileExists(MarkPath))
         {
@@ -83,12 +98,16 @@ internal sealed class QuarantineOperator(SimulatedWorld world)
     {
         machine.Kill("an operator restarts it");
         machine.Start();
-        SimAssert.That(machine.Replica is not { Status.Divergence: null }, $"{machine.Id} was restarted and is no longer quarantined");
+        SimAssert.That(
+            machine.Replica is not { Status.Divergence: null },
+            $"{machine.Id} was restarted and is no longer quarantined"
+        );
         world.Coverage.Hit("quarantine survived a restart", machine.IsUp ? 1 : 0);
     }
 
-    // Too few machines are left to replace one. A real operator would recover a new cluster from the best directory, but a run checks only one cluster. So
-    // that the run can go on, the simulator deletes that directory's marker instead.
+    // Too few machines are left to replace one. A real operator would recover a new cluster from the best directory,
+    // but a run checks only one cluster. So that the run can go on, the simulator deletes that directory's marker
+    // instead.
     private static void Release(SimulatedMachine machine)
     {
         machine.Kill("too many machines are quarantined");

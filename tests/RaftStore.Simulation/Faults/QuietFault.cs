@@ -6,7 +6,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Cuts leaders off while the log is quiet for seconds, which it never is with other clients. Right clocks must never be in doubt.</summary>
+/// <summary>
+/// Cuts leaders off while the log is quiet for seconds, which it never is with other clients. Right clocks must never
+/// be in doubt.
+/// </summary>
 internal sealed class QuietFault(SimulatedWorld world)
 {
     private const int Rounds = 3;
@@ -30,7 +33,10 @@ internal sealed class QuietFault(SimulatedWorld world)
             EntryId own = first.Replica!.Core.LastEntry;
             SimulatedMachine leader = cluster.AwaitLeader();
             EntryId replaced = first.Replica.Core.LastEntry;
-            world.Coverage.Hit("quiet log replaced by one of equal length", replaced.Index == own.Index && replaced != own ? 1 : 0);
+            world.Coverage.Hit(
+                "quiet log replaced by one of equal length",
+                replaced.Index == own.Index && replaced != own ? 1 : 0
+            );
 
             // A leader hands over only to a member that it has heard from.
             world.RunFor(_random.Between(500, 1_500));
@@ -55,7 +61,10 @@ internal sealed class QuietFault(SimulatedWorld world)
         bool areClocksRight = world.ClockErrorsMs.TrueForAll(errorMs => errorMs == 0);
         for (long revision = 2; areClocksRight && revision <= view.Revision; revision++)
         {
-            SimAssert.That(!view.IsTimeInDoubt(revision), $"all clocks are right, but the time of revision {revision} is in doubt");
+            SimAssert.That(
+                !view.IsTimeInDoubt(revision),
+                $"all clocks are right, but the time of revision {revision} is in doubt"
+            );
         }
     }
 }

@@ -4,7 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Freezes leaders, which must be replaced before any election timeout. Brief pauses may then cost only one election (ADR 59).</summary>
+/// <summary>
+/// Freezes leaders, which must be replaced before any election timeout. Brief pauses may then cost only one election
+/// (ADR 59).
+/// </summary>
 internal sealed class SilentLeaderFault(SimulatedWorld world)
 {
     /// <summary>No election timeout has passed by then, even if the last heartbeat came before the freeze.</summary>
@@ -32,7 +35,10 @@ internal sealed class SilentLeaderFault(SimulatedWorld world)
             SimulatedMachine leader = AwaitCalm(cluster);
             long term = leader.Replica!.Core.Term;
             leader.Pause();
-            SimAssert.That(world.Within(MaxNoticeMs, () => voters.Any(voter => voter.Replica?.Core.Term > term)), $"nobody replaces the frozen {leader.Id}");
+            SimAssert.That(
+                world.Within(MaxNoticeMs, () => voters.Any(voter => voter.Replica?.Core.Term > term)),
+                $"nobody replaces the frozen {leader.Id}"
+            );
             world.RunFor(SettleMs);
             leader.Resume();
         }

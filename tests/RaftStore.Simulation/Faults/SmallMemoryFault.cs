@@ -5,7 +5,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Starts machines with less memory than the store needs. One wrong flag must not stop the cluster's puts.</summary>
+/// <summary>
+/// Starts machines with less memory than the store needs. One wrong flag must not stop the cluster's puts.
+/// </summary>
 internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload membership)
 {
     /// <summary>The lowest quota that the store accepts.</summary>
@@ -19,7 +21,10 @@ internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload 
 
     private readonly RandomStream _random = new(world.Seed, "small memory");
 
-    /// <summary>Fills the store, and then starts a new machine and a voter with too little memory. Both get their memory back afterwards.</summary>
+    /// <summary>
+    /// Fills the store, and then starts a new machine and a voter with too little memory. Both get their memory back
+    /// afterwards.
+    /// </summary>
     public void Check(ConvergedCluster cluster)
     {
         if (!MemoryQuotas.AreUnequal(world.Seed) || cluster.HasDamage)
@@ -27,7 +32,10 @@ internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload 
             return;
         }
 
-        SimAssert.That(cluster.PutsWithin(MaxStepMs, cluster.Voters[0], (int)SmallBytes), "a healthy cluster refuses a put");
+        SimAssert.That(
+            cluster.PutsWithin(MaxStepMs, cluster.Voters[0], (int)SmallBytes),
+            "a healthy cluster refuses a put"
+        );
         if (world.Profile.Has(Fault.Membership))
         {
             SimulatedMachine joiner = world.AddMachine();
@@ -35,10 +43,16 @@ internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload 
             membership.Join(joiner, autoPromote: true, NodeId.None);
             SimAssert.That(world.Within(MaxStepMs, () => joiner.IsUp), $"{joiner.Name} cannot join a healthy cluster");
             world.RunFor(WatchMs);
-            SimAssert.That(!cluster.Members.IsVoter(joiner.Id), $"{joiner.Id} is promoted, although it has too little memory for the store");
+            SimAssert.That(
+                !cluster.Members.IsVoter(joiner.Id),
+                $"{joiner.Id} is promoted, although it has too little memory for the store"
+            );
             CheckHarmless(cluster, joiner);
             world.Coverage.Hit("learner with too little memory was not promoted");
-            SimAssert.That(world.Within(MaxStepMs, () => cluster.Members.IsVoter(joiner.Id)), $"{joiner.Id} has enough memory now, but is not promoted");
+            SimAssert.That(
+                world.Within(MaxStepMs, () => cluster.Members.IsVoter(joiner.Id)),
+                $"{joiner.Id} has enough memory now, but is not promoted"
+            );
         }
 
         if (cluster.Members.VoterIds.Length >= 3)
@@ -62,9 +76,16 @@ internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload 
     // Restarts the machine with enough memory afterwards.
     private void CheckHarmless(ConvergedCluster cluster, SimulatedMachine small)
     {
-        SimAssert.That(cluster.PutsWithin(MaxStepMs, cluster.Voters[0], 1), $"the cluster refuses puts, because {small.Id} has too little memory");
-        SimAssert.That(world.Within(MaxStepMs, () => world.Leader?.Replica!.Status.SmallMembers.Any(member => member.Id == small.Id) == true),
-            $"the leader does not report that {small.Id} has too little memory");
+        SimAssert.That(
+            cluster.PutsWithin(MaxStepMs, cluster.Voters[0], 1),
+            $"the cluster refuses puts, because {small.Id} has too little memory"
+        );
+        SimAssert.That(
+            world.Within(MaxStepMs, () =>
+                world.Leader?.Replica!.Status.SmallMembers.Any(member => member.Id == small.Id) == true
+            ),
+            $"the leader does not report that {small.Id} has too little memory"
+        );
         Restart(small, MemoryQuotas.Draw(world.Seed, small.Number));
     }
 }

@@ -12,12 +12,17 @@ using SnapshotFormat = RaftStore.Kv.Snapshots.SnapshotFormat;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Rewrites a snapshot so that one value is different but every checksum is valid, including the state hash. A node cannot detect this corruption
-/// without comparing its state with other nodes.</summary>
+/// <summary>
+/// Rewrites a snapshot so that one value is different but every checksum is valid, including the state hash. A node
+/// cannot detect this corruption without comparing its state with other nodes.
+/// </summary>
 internal static class SnapshotCorruptor
 {
     /// <summary>Rewrites the newest snapshot in a data directory that is not in use.</summary>
-    /// <returns>The changed version; null if there is no snapshot, or if it lacks an uncompressed value of <c>Workload.LastingKey</c>.</returns>
+    /// <returns>
+    /// The changed version; null if there is no snapshot, or if it lacks an uncompressed value of
+    /// <c>Workload.LastingKey</c>.
+    /// </returns>
     public static CorruptKeyVersion? Rewrite(SimulatedDisk files, string dataPath)
     {
         using DataDirectory directory = files.OpenDataDirectory(dataPath);
@@ -70,12 +75,18 @@ internal static class SnapshotCorruptor
         foreach (SnapshotValueLocation place in places)
         {
             byte[] keyAndValue = [.. place.Key.Span, .. content.AsSpan(place.ValueOffset, place.ValueBytes)];
-            totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp, place.IsCompressed), replacedBytes: 0);
+            totals.Add(
+                new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp, place.IsCompressed),
+                replacedBytes: 0
+            );
         }
 
         // The header ends with the state's hash.
         StateSummary header = SnapshotFormat.ReadHeader(content, out _, out _) with { VersionSum = totals.HashSum };
-        BinaryPrimitives.WriteUInt128LittleEndian(content.AsSpan(SnapshotFormat.HeaderBytes - Unsafe.SizeOf<UInt128>()), header.Hash());
+        BinaryPrimitives.WriteUInt128LittleEndian(
+            content.AsSpan(SnapshotFormat.HeaderBytes - Unsafe.SizeOf<UInt128>()),
+            header.Hash()
+        );
         return new CorruptKeyVersion(chosen.KeyText, chosen.Stamp.ModRevision);
     }
 
@@ -91,8 +102,13 @@ internal static class SnapshotCorruptor
             for (int i = 0; i < versions; i++)
             {
                 VersionMetadata stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
-                yield return new SnapshotValueLocation(key, stamp, offset + SnapshotFormat.HeaderBytesOf(stamp), valueBytes,
-                    SnapshotFormat.IsCompressed(content.AsSpan(offset)));
+                yield return new SnapshotValueLocation(
+                    key,
+                    stamp,
+                    offset + SnapshotFormat.HeaderBytesOf(stamp),
+                    valueBytes,
+                    SnapshotFormat.IsCompressed(content.AsSpan(offset))
+                );
                 offset += SnapshotFormat.HeaderBytesOf(stamp) + valueBytes;
             }
         }
@@ -116,7 +132,13 @@ internal static class SnapshotCorruptor
         return offset;
     }
 
-    private sealed record SnapshotValueLocation(ReadOnlyMemory<byte> Key, VersionMetadata Stamp, int ValueOffset, int ValueBytes, bool IsCompressed)
+    private sealed record SnapshotValueLocation(
+        ReadOnlyMemory<byte> Key,
+        VersionMetadata Stamp,
+        int ValueOffset,
+        int ValueBytes,
+        bool IsCompressed
+    )
     {
         public string KeyText => Encoding.ASCII.GetString(Key.Span);
     }

@@ -3,7 +3,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Injects zone faults: a zone loses power or its network for a while, or a machine restarts with its zone changed or unset.</summary>
+/// <summary>
+/// Injects zone faults: a zone loses power or its network for a while, or a machine restarts with its zone changed or
+/// unset.
+/// </summary>
 internal sealed class ZoneFault(SimulatedWorld world)
 {
     private const long MaxOutageUs = 3_000_000;

@@ -9,7 +9,9 @@ using RaftStore.Simulation.Applications;
 
 namespace RaftStore.Simulation.Http;
 
-/// <summary>Calls etcd's API on one node, over gRPC. It takes the place of Grpc.Net.Client, which continues on the thread pool.</summary>
+/// <summary>
+/// Calls etcd's API on one node, over gRPC. It takes the place of Grpc.Net.Client, which continues on the thread pool.
+/// </summary>
 /// <param name="faultsPerMille">The rate of packets that are late or lost.</param>
 internal sealed class GrpcCaller(ClientMachine client, SimulatedServers servers, Uri address, int faultsPerMille = 0)
 {
@@ -46,7 +48,10 @@ internal sealed class GrpcCaller(ClientMachine client, SimulatedServers servers,
         using HttpRequestMessage request = new(HttpMethod.Post, new Uri(address, method.FullName))
         {
             Version = HttpVersion.Version20,
-            Content = new ByteArrayContent([]) { Headers = { ContentType = new MediaTypeHeaderValue(HttpExchange.GrpcType) } },
+            Content = new ByteArrayContent([])
+            {
+                Headers = { ContentType = new MediaTypeHeaderValue(HttpExchange.GrpcType) },
+            },
         };
         if (Token is not null)
         {
@@ -88,7 +93,9 @@ internal sealed class GrpcStream<TRequest, TResponse>(HttpExchange exchange) : I
     public void Complete() => exchange.CompleteRequest();
 
     /// <returns>The next message; null if the call has ended with success.</returns>
-    /// <exception cref="RpcException">The call has failed. A broken connection has the status <see cref="StatusCode.Unavailable"/>.</exception>
+    /// <exception cref="RpcException">
+    /// The call has failed. A broken connection has the status <see cref="StatusCode.Unavailable"/>.
+    /// </exception>
     public async Task<TResponse?> ReadAsync()
     {
         try
@@ -101,7 +108,8 @@ internal sealed class GrpcStream<TRequest, TResponse>(HttpExchange exchange) : I
                 return null;
             }
 
-            byte[] message = await ReadAsync(BinaryPrimitives.ReadInt32BigEndian(prefix.AsSpan(1))) ?? throw new InvalidDataException("A message is cut.");
+            byte[] message = await ReadAsync(BinaryPrimitives.ReadInt32BigEndian(prefix.AsSpan(1)))
+                ?? throw new InvalidDataException("A message is cut.");
             return EtcdModel.Instance.Deserialize(message.AsMemory(), new TResponse());
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException)
@@ -115,7 +123,9 @@ internal sealed class GrpcStream<TRequest, TResponse>(HttpExchange exchange) : I
     // A call that fails before its first message has its status among the headers.
     private static void ThrowIfFailed(HttpResponseMessage response)
     {
-        HttpResponseHeaders headers = response.Headers.Contains("grpc-status") ? response.Headers : response.TrailingHeaders;
+        HttpResponseHeaders headers = response.Headers.Contains("grpc-status")
+            ? response.Headers
+            : response.TrailingHeaders;
         StatusCode code = Enum.Parse<StatusCode>(headers.GetValues("grpc-status").Single());
         if (code != StatusCode.OK)
         {

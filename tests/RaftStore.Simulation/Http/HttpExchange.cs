@@ -13,25 +13,45 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Http;
 
-/// <summary>One HTTP request on its way to a node, and the response on its way back. As with TCP, each direction keeps its order, and a cut link delivers
-/// late. So a request may arrive long after the client has given up on it.</summary>
-[SuppressMessage("Design", "CA1001:Types that own disposable fields should be disposable", Justification = "The token source has no timer.")]
-internal sealed class HttpExchange(ClientMachine client, SimulatedServers servers, HttpRequestMessage request, int faultsPerMille)
+/// <summary>
+/// One HTTP request on its way to a node, and the response on its way back. As with TCP, each direction keeps its
+/// order, and a cut link delivers late. So a request may arrive long after the client has given up on it.
+/// </summary>
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "The token source has no timer."
+)]
+internal sealed class HttpExchange(
+    ClientMachine client,
+    SimulatedServers servers,
+    HttpRequestMessage request,
+    int faultsPerMille
+)
 {
     public const string GrpcType = "application/grpc";
 
     private const long MaxLatencyUs = 500;
     private const long ConnectTimeoutUs = 1_000_000;
 
-    private static readonly PipeOptions Inline =
-        new(readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, useSynchronizationContext: false);
+    private static readonly PipeOptions Inline = new(
+        readerScheduler: PipeScheduler.Inline,
+        writerScheduler: PipeScheduler.Inline,
+        pauseWriterThreshold: 0,
+        useSynchronizationContext: false
+    );
 
     /// <summary>The node reads in its own events.</summary>
-    private static readonly PipeOptions OnContext =
-        new(readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, useSynchronizationContext: true);
+    private static readonly PipeOptions OnContext = new(
+        readerScheduler: PipeScheduler.Inline,
+        writerScheduler: PipeScheduler.Inline,
+        pauseWriterThreshold: 0,
+        useSynchronizationContext: true
+    );
 
     // Only gRPC streams its request. Any other request arrives with its whole body.
-    private readonly Pipe? _messages = request.Content?.Headers.ContentType?.MediaType == GrpcType ? new(OnContext) : null;
+    private readonly Pipe? _messages =
+        request.Content?.Headers.ContentType?.MediaType == GrpcType ? new(OnContext) : null;
 
     private readonly SimulatedMachine _node = servers.NodeAt(request.RequestUri!);
     private readonly TaskCompletionSource<HttpResponseMessage> _head = new();
@@ -55,15 +75,18 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
     public async Task<HttpResponseMessage> SendAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        await using CancellationTokenRegistration cancelling =
-            cancellationToken.Register(() => client.Schedule(1, () => Break(new OperationCanceledException(cancellationToken))));
+        await using CancellationTokenRegistration cancelling = cancellationToken.Register(() =>
+            client.Schedule(1, () => Break(new OperationCanceledException(cancellationToken)))
+        );
 
         // A request fails before it is sent only if it needs a new connection.
         bool isCut = client.CutForUs(_node) > 0;
         if ((isCut || !_node.IsUp) && Random.OneIn(2))
         {
             SocketException cause = new((int)(isCut ? SocketError.TimedOut : SocketError.ConnectionRefused));
-            client.Schedule(isCut ? ConnectTimeoutUs : MaxLatencyUs, () => Break(new HttpRequestException(HttpRequestError.ConnectionError, null, cause)));
+            client.Schedule(isCut ? ConnectTimeoutUs : MaxLatencyUs, () =>
+                Break(new HttpRequestException(HttpRequestError.ConnectionError, null, cause))
+            );
             return await _head.Task;
         }
 
@@ -95,7 +118,10 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
     public void CompleteRequest() => ToProcess(() => _messages!.Writer.CompleteAsync().AsTask());
 
     /// <summary>Breaks the connection, unless the response has ended.</summary>
-    public void Reset() => Break(new HttpRequestException(HttpRequestError.ResponseEnded, null, new IOException("The connection was reset.")));
+    public void Reset() =>
+        Break(
+            new HttpRequestException(HttpRequestError.ResponseEnded, null, new IOException("The connection was reset."))
+        );
 
     private HttpRequestFeature ReadHead(MemoryStream content)
     {
@@ -110,7 +136,11 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
             QueryString = address.Query,
             Body = content,
         };
-        foreach ((string name, IEnumerable<string> values) in request.Headers.Concat(request.Content?.Headers.AsEnumerable() ?? []))
+        foreach (
+            (string name, IEnumerable<string> values) in request.Headers.Concat(
+                request.Content?.Headers.AsEnumerable() ?? []
+            )
+        )
         {
             head.Headers[name] = string.Join(", ", values);
         }
@@ -121,10 +151,16 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
 
     private async Task ServeAsync(SimulatedHost host, HttpRequestFeature head)
     {
-        ServerResponse response = new(Send, abort: () => ToClient(Reset)) { CanHaveBody = head.Headers.ContentLength > 0, RequestAborted = _aborted.Token };
+        ServerResponse response = new(Send, abort: () => ToClient(Reset))
+        {
+            CanHaveBody = head.Headers.ContentLength > 0,
+            RequestAborted = _aborted.Token,
+        };
         FeatureCollection features = new();
         features.Set<IHttpRequestFeature>(head);
-        features.Set<IHttpConnectionFeature>(new HttpConnectionFeature { RemoteIpAddress = new IPAddress([10, 0, 1, (byte)client.Number]) });
+        features.Set<IHttpConnectionFeature>(
+            new HttpConnectionFeature { RemoteIpAddress = new IPAddress([10, 0, 1, (byte)client.Number]) }
+        );
         features.Set<IHttpResponseFeature>(response);
         features.Set<IHttpResponseBodyFeature>(response);
         features.Set<IHttpRequestLifetimeFeature>(response);
@@ -159,11 +195,16 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
 
         if (!response.HasStarted)
         {
-            HttpResponseMessage message =
-                new((HttpStatusCode)response.StatusCode) { Version = request.Version, Content = new StreamContent(_body.Reader.AsStream()) };
+            HttpResponseMessage message = new((HttpStatusCode)response.StatusCode)
+            {
+                Version = request.Version,
+                Content = new StreamContent(_body.Reader.AsStream()),
+            };
             foreach ((string name, StringValues values) in response.Headers)
             {
-                _ = message.Headers.TryAddWithoutValidation(name, $"{values}") || message.Content.Headers.TryAddWithoutValidation(name, $"{values}");
+                _ =
+                    message.Headers.TryAddWithoutValidation(name, $"{values}")
+                    || message.Content.Headers.TryAddWithoutValidation(name, $"{values}");
             }
 
             _response = message;
@@ -239,7 +280,8 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         long delayUs = client.CutForUs(_node) + Random.Between(50, MaxLatencyUs);
         if (!direction.IsLost && !world.IsHealed && Random.PerMille(faultsPerMille))
         {
-            // The packet is late, or the connection is dead. The client learns that from a reset, or from a ping without a response.
+            // The packet is late, or the connection is dead. The client learns that from a reset, or from a ping
+            // without a response.
             long faultUs = Random.Between(1, Random.OneIn(2) ? 5_000 : 1000 * ApplicationFaults.MaxFaultMs);
             delayUs = Math.Max(delayUs, faultUs);
             if (direction.IsLost = Random.OneIn(2))

@@ -4,7 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Http;
 
-/// <summary>Checks the retry budget on the wire: while only probes get responses, the client repeats failed puts no faster than its budget allows.</summary>
+/// <summary>
+/// Checks the retry budget on the wire: while only probes get responses, the client repeats failed puts no faster than
+/// its budget allows.
+/// </summary>
 internal sealed class RetryMeter(ClientMachine client)
 {
     /// <summary>The idempotency keys of the puts whose last attempt has failed.</summary>
@@ -22,7 +25,11 @@ internal sealed class RetryMeter(ClientMachine client)
             long allowed = (2 * RetryBudget.MaxTokens) + (RetryBudget.TokensPerSecond * elapsedMs / 1000);
             if (++_retries > allowed)
             {
-                client.Fail(new SimulationFailureException($"{client.Name} retries {_retries} puts within {elapsedMs} ms, although none succeeds"));
+                client.Fail(
+                    new SimulationFailureException(
+                        $"{client.Name} retries {_retries} puts within {elapsedMs} ms, although none succeeds"
+                    )
+                );
             }
 
             client.World.Coverage.Hit("retry budget exhausted", _retries == RetryBudget.MaxTokens ? 1 : 0);
@@ -46,5 +53,8 @@ internal sealed class RetryMeter(ClientMachine client)
     }
 
     private static string? KeyOf(HttpRequestMessage request) =>
-        request.Method == HttpMethod.Put && request.Headers.TryGetValues("Idempotency-Key", out IEnumerable<string>? keys) ? keys.Single() : null;
+        request.Method == HttpMethod.Put
+        && request.Headers.TryGetValues("Idempotency-Key", out IEnumerable<string>? keys)
+            ? keys.Single()
+            : null;
 }

@@ -5,11 +5,17 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Simulation.Http;
 
-/// <summary>What Kestrel provides for one response. The client is never slow to read, so a flush does not wait.</summary>
+/// <summary>
+/// What Kestrel provides for one response. The client is never slow to read, so a flush does not wait.
+/// </summary>
 /// <param name="send">Receives the bytes of each flush. The first call also sends the status and the headers.</param>
 /// <param name="abort">Resets the request's stream.</param>
 internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action abort)
-    : HttpResponseFeature, IHttpResponseBodyFeature, IHttpRequestLifetimeFeature, IHttpRequestBodyDetectionFeature, IHttpResponseTrailersFeature
+    : HttpResponseFeature,
+        IHttpResponseBodyFeature,
+        IHttpRequestLifetimeFeature,
+        IHttpRequestBodyDetectionFeature,
+        IHttpResponseTrailersFeature
 {
     private readonly Stack<Func<Task>> _completed = [];
     private bool _hasStarted;
@@ -26,11 +32,13 @@ internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action
 
     public Stream Stream => Writer.AsStream();
 
-    public override void OnCompleted(Func<object, Task> callback, object state) => _completed.Push(() => callback(state));
+    public override void OnCompleted(Func<object, Task> callback, object state) =>
+        _completed.Push(() => callback(state));
 
     public void Abort() => abort();
 
-    public async Task StartAsync(CancellationToken cancellationToken = default) => await Writer.FlushAsync(cancellationToken);
+    public async Task StartAsync(CancellationToken cancellationToken = default) =>
+        await Writer.FlushAsync(cancellationToken);
 
     /// <summary>Sends the rest of the response, and releases what the request has held.</summary>
     public async Task CompleteAsync()
@@ -47,7 +55,8 @@ internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action
         // Every flush is sent at once.
     }
 
-    public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) => throw new NotSupportedException();
+    public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException();
 
     private void Send(byte[] bytes)
     {
@@ -73,7 +82,9 @@ internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action
         {
             response.Send(_buffer.WrittenSpan.ToArray());
             _buffer.ResetWrittenCount();
-            return new(new FlushResult(isCanceled: false, isCompleted: response.RequestAborted.IsCancellationRequested));
+            return new(
+                new FlushResult(isCanceled: false, isCompleted: response.RequestAborted.IsCancellationRequested)
+            );
         }
 
         public override void CancelPendingFlush() => throw new NotSupportedException();

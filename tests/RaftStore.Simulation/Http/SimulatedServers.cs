@@ -24,13 +24,19 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Http;
 
-/// <summary>The server's own middleware and the endpoints of both APIs, around the services of each simulated process. Kestrel and TLS are left out, and so are
-/// the endpoints that describe a real machine. Clients need <c>/v1/cluster</c> and <c>/v1/status</c>, so these two are imitated.</summary>
+/// <summary>
+/// The server's own middleware and the endpoints of both APIs, around the services of each simulated process. Kestrel
+/// and TLS are left out, and so are the endpoints that describe a real machine. Clients need <c>/v1/cluster</c> and
+/// <c>/v1/status</c>, so these two are imitated.
+/// </summary>
 internal sealed class SimulatedServers(SimulatedWorld world)
 {
     private readonly ConditionalWeakTable<SimulatedHost, RequestDelegate> _pipelines = [];
 
-    /// <summary>The client address of the machine with a name such as n1. A machine that lost its disk returns at the same address.</summary>
+    /// <summary>
+    /// The client address of the machine with a name such as n1. A machine that lost its disk returns at the same
+    /// address.
+    /// </summary>
     public static Uri AddressOf(string name) => new($"http://10.0.0.{name[1..]}:7400");
 
     /// <summary>The machine at an address. An operator gives the address of a removed member to another.</summary>
@@ -46,22 +52,45 @@ internal sealed class SimulatedServers(SimulatedWorld world)
     private ServiceProvider CreateServices(SimulatedHost host, List<EndpointDataSource> sources)
     {
         IServiceCollection services = new ServiceCollection()
-            .AddSingleton(host.Settings with { Name = host.Machine.Name }).AddSingleton<ReplicaHost>(host).AddSingleton<MemberHost>(host)
-            .AddSingleton(host.Time).AddSingleton(host.Budget).AddSingleton(host.Permissions).AddSingleton(host.Passwords).AddSingleton(host.Authenticator)
-            .AddSingleton(host.Limits).AddSingleton(host.Fairness).AddSingleton(host.Traffic).AddSingleton(host.Store).AddSingleton(host.History)
-            .AddSingleton(host.Watches).AddSingleton(host.Leases).AddSingleton(host.Locks).AddSingleton(host.Accounts)
-            .AddSingleton<IIssuerTransport>(host).AddSingleton(host.IssuerKeys).AddSingleton(host.Jwts)
-            .AddSingleton<AccessService>().AddSingleton<SignOnService>()
-            .AddSingleton<NodeService>().AddSingleton<HealthService>()
-            .AddSingleton<MemberService>().AddSingleton<BackupService>().AddSingleton<KeyTreeService>()
-            .AddSingleton(_ => new Meter(RequestTelemetry.SourceName)).AddSingleton<ILoggerFactory>(new TraceLogger(world, host.Machine.Name))
-            .AddSingleton<EndpointDataSource>(_ => new DefaultEndpointDataSource(sources.SelectMany(source => source.Endpoints)))
+            .AddSingleton(host.Settings with { Name = host.Machine.Name })
+            .AddSingleton<ReplicaHost>(host)
+            .AddSingleton<MemberHost>(host)
+            .AddSingleton(host.Time)
+            .AddSingleton(host.Budget)
+            .AddSingleton(host.Permissions)
+            .AddSingleton(host.Passwords)
+            .AddSingleton(host.Authenticator)
+            .AddSingleton(host.Limits)
+            .AddSingleton(host.Fairness)
+            .AddSingleton(host.Traffic)
+            .AddSingleton(host.Store)
+            .AddSingleton(host.History)
+            .AddSingleton(host.Watches)
+            .AddSingleton(host.Leases)
+            .AddSingleton(host.Locks)
+            .AddSingleton(host.Accounts)
+            .AddSingleton<IIssuerTransport>(host)
+            .AddSingleton(host.IssuerKeys)
+            .AddSingleton(host.Jwts)
+            .AddSingleton<AccessService>()
+            .AddSingleton<SignOnService>()
+            .AddSingleton<NodeService>()
+            .AddSingleton<HealthService>()
+            .AddSingleton<MemberService>()
+            .AddSingleton<BackupService>()
+            .AddSingleton<KeyTreeService>()
+            .AddSingleton(_ => new Meter(RequestTelemetry.SourceName))
+            .AddSingleton<ILoggerFactory>(new TraceLogger(world, host.Machine.Name))
+            .AddSingleton<EndpointDataSource>(_ => new DefaultEndpointDataSource(
+                sources.SelectMany(source => source.Endpoints)
+            ))
             .AddLogging();
         services.AddStoreApi();
         return services.BuildServiceProvider();
     }
 
-    // ASP.NET Core's routing compiles its tables on the thread pool. Without it, ExactRoutingMiddleware finds the endpoint itself.
+    // ASP.NET Core's routing compiles its tables on the thread pool. Without it, ExactRoutingMiddleware finds the
+    // endpoint itself.
     private RequestDelegate Build(SimulatedHost host)
     {
         List<EndpointDataSource> sources = [];
@@ -93,13 +122,23 @@ internal sealed class SimulatedServers(SimulatedWorld world)
             group.MapGetAndHead(path, (context, _) => new(common.WriteJson(context.Response, Describe())));
         }
 
-        ClusterStatus Describe() => new(common.ClusterText, common.LeaderName, host.StartedReplica.Status.Term)
-        {
-            Members = [.. host.Members!.Voters.Select(voter => new ClusterMember($"{voter.Id}", voter.Name, "voter", Client: $"{AddressOf(voter.Name)}"))],
-        };
+        ClusterStatus Describe() =>
+            new(common.ClusterText, common.LeaderName, host.StartedReplica.Status.Term)
+            {
+                Members =
+                [
+                    .. host.Members!.Voters.Select(voter => new ClusterMember(
+                        $"{voter.Id}",
+                        voter.Name,
+                        "voter",
+                        Client: $"{AddressOf(voter.Name)}"
+                    )),
+                ],
+            };
     }
 
-    private sealed record Routes(IServiceProvider ServiceProvider, ICollection<EndpointDataSource> DataSources) : IEndpointRouteBuilder
+    private sealed record Routes(IServiceProvider ServiceProvider, ICollection<EndpointDataSource> DataSources)
+        : IEndpointRouteBuilder
     {
         public IApplicationBuilder CreateApplicationBuilder() => new ApplicationBuilder(ServiceProvider);
     }

@@ -2,7 +2,10 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>What must hold some time after the faults: every change of the members has ended, and all machines have the same state.</summary>
+/// <summary>
+/// What must hold some time after the faults: every change of the members has ended, and all machines have the same
+/// state.
+/// </summary>
 internal static class Convergence
 {
     /// <summary>What the cluster is still waiting for, in a few words; empty if it has settled.</summary>
@@ -61,8 +64,13 @@ internal static class Convergence
             }
 
             first ??= machine;
-            if (machine.Replica is not { View: { } view } replica || first.Replica is not { View: { } firstView } other
-                || view.AppliedIndex != firstView.AppliedIndex || view.Hash != firstView.Hash || replica.Status.CommitIndex != other.Status.CommitIndex)
+            if (
+                machine.Replica is not { View: { } view } replica
+                || first.Replica is not { View: { } firstView } other
+                || view.AppliedIndex != firstView.AppliedIndex
+                || view.Hash != firstView.Hash
+                || replica.Status.CommitIndex != other.Status.CommitIndex
+            )
             {
                 return $"{first.Id} and {machine.Id} differ";
             }
@@ -71,13 +79,15 @@ internal static class Convergence
         return string.Empty;
     }
 
-    public static string Describe(SimulatedMachine machine) => machine switch
-    {
-        { Replica: { Core: var core } replica } => $"{machine.Id} {core.Role} of term {core.Term}, log up to {core.LastEntry}, durable {core.DurableIndex}, "
-            + $"commit {core.CommitIndex}, applied {replica.View?.AppliedIndex}{(replica.Status.HasLogSpace ? "" : ", log full")}",
-        { IsWiped: true } => $"{machine.Name} ({machine.Id}) is wiped",
-        { HasLeft: true } => $"{machine.Name} ({machine.Id}) is removed",
-        { IsOffForGood: true } => $"{machine.Name} ({machine.Id}) is off permanently",
-        _ => $"{machine.Name} ({machine.Id}) is down",
-    };
+    public static string Describe(SimulatedMachine machine) =>
+        machine switch
+        {
+            { Replica: { Core: var core } replica } =>
+                $"{machine.Id} {core.Role} of term {core.Term}, log up to {core.LastEntry}, durable {core.DurableIndex}, "
+                    + $"commit {core.CommitIndex}, applied {replica.View?.AppliedIndex}{(replica.Status.HasLogSpace ? "" : ", log full")}",
+            { IsWiped: true } => $"{machine.Name} ({machine.Id}) is wiped",
+            { HasLeft: true } => $"{machine.Name} ({machine.Id}) is removed",
+            { IsOffForGood: true } => $"{machine.Name} ({machine.Id}) is off permanently",
+            _ => $"{machine.Name} ({machine.Id}) is down",
+        };
 }

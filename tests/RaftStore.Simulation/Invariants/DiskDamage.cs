@@ -5,7 +5,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>A disk fault somewhere in a data directory: a flipped bit, a sector that reads as zeros, or a sector overwritten by a misdirected write.</summary>
+/// <summary>
+/// A disk fault somewhere in a data directory: a flipped bit, a sector that reads as zeros, or a sector overwritten by
+/// a misdirected write.
+/// </summary>
 /// <param name="Region">The damaged part.</param>
 /// <param name="Kind">The kind of damage, such as a flipped bit.</param>
 internal sealed record DiskDamage(string Region, string Kind, string Path, int OffsetBytes)
@@ -16,8 +19,10 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";
 
-    /// <summary>The minimum size of a record: a header and the smallest body. No record is smaller, so the last <c>TailBytes</c> bytes of the durable log
-    /// always belong to a single record.</summary>
+    /// <summary>
+    /// The minimum size of a record: a header and the smallest body. No record is smaller, so the last <c>TailBytes</c>
+    /// bytes of the durable log always belong to a single record.
+    /// </summary>
     private const int TailBytes = 96;
 
     private const int SegmentHeaderBytes = 64;
@@ -49,8 +54,11 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
                 using (IFile other = disk.Open(AnyFile(disk, random), FileOpenMode.Read))
                 {
                     int length = (int)other.LengthBytes;
-                    int from = length < sector.Length
-                        ? 0 : random.Below(((length - sector.Length) / SimulatedFile.SectorBytes) + 1) * SimulatedFile.SectorBytes;
+                    int from =
+                        length < sector.Length
+                            ? 0
+                            : random.Below(((length - sector.Length) / SimulatedFile.SectorBytes) + 1)
+                                * SimulatedFile.SectorBytes;
                     other.Read(from, sector);
                 }
 
@@ -65,7 +73,11 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
         return new DiskDamage(region, kind, path, offset);
     }
 
-    private static (string Region, string Path, int Offset)? DrawPlace(SimulatedDisk disk, RandomStream random, bool ofSnapshot)
+    private static (string Region, string Path, int Offset)? DrawPlace(
+        SimulatedDisk disk,
+        RandomStream random,
+        bool ofSnapshot
+    )
     {
         string[] segments = [.. disk.ListFiles(Wal).Where(name => name.EndsWith(".wal"))];
         string[] snapshots = [.. disk.ListFiles(Snapshots).Where(name => name.EndsWith(".snap"))];
@@ -99,12 +111,17 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
         (string, string, int)? Tail()
         {
             byte[] slots = ReadFile(disk, $"{Wal}/durable");
-            int newest = BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(24)) > BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(4096 + 24))
-                ? 0 : 4096;
+            int newest =
+                BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(24))
+                > BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(4096 + 24))
+                    ? 0
+                    : 4096;
             ulong sequence = BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(newest + 32));
             int end = (int)BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(newest + 40));
             string path = $"{Wal}/{sequence.ToString("x16")}.wal";
-            return disk.FileExists(path) && end > SegmentHeaderBytes + TailBytes ? ("last acknowledged record", path, end - 1 - random.Below(TailBytes)) : null;
+            return disk.FileExists(path) && end > SegmentHeaderBytes + TailBytes
+                ? ("last acknowledged record", path, end - 1 - random.Below(TailBytes))
+                : null;
         }
     }
 
@@ -119,7 +136,9 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
     {
         string directory = random.OneIn(2) ? Wal : Snapshots;
         IReadOnlyList<string> names = disk.ListFiles(directory);
-        return names.Count == 0 ? $"{SimulatedMachine.DataPath}/identity.json" : $"{directory}/{names[random.Below(names.Count)]}";
+        return names.Count == 0
+            ? $"{SimulatedMachine.DataPath}/identity.json"
+            : $"{directory}/{names[random.Below(names.Count)]}";
     }
 
     private static byte[] ReadFile(SimulatedDisk disk, string path)

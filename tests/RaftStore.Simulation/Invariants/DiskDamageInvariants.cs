@@ -6,9 +6,11 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its data. The node must never run
-/// with a shortened log, a different vote or a different state. The check damages a copy of a running machine's disk, taken as if the process had just been
-/// killed.</summary>
+/// <summary>
+/// Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its
+/// data. The node must never run with a shortened log, a different vote or a different state. The check damages a copy
+/// of a running machine's disk, taken as if the process had just been killed.
+/// </summary>
 internal sealed class DiskDamageInvariants(SimulatedWorld world)
 {
     private const long MaxEveryUs = 8_000_000;
@@ -16,14 +18,14 @@ internal sealed class DiskDamageInvariants(SimulatedWorld world)
     private readonly RandomStream _random = new RandomStream(world.Seed, "damage");
 
     public void Start() => world.Later(_random.Between(1, MaxEveryUs), () =>
-    {
-        if (world.DrawRunning(_random) is { IsDamaged: false } machine)
         {
-            Try(machine);
-        }
+            if (world.DrawRunning(_random) is { IsDamaged: false } machine)
+            {
+                Try(machine);
+            }
 
-        Start();
-    });
+            Start();
+        });
 
     private void Try(SimulatedMachine machine)
     {
@@ -42,24 +44,31 @@ internal sealed class DiskDamageInvariants(SimulatedWorld world)
         catch (DataDirectoryException refusal)
         {
             bool isNamed = refusal.Path.StartsWith(SimulatedMachine.DataPath);
-            SimAssert.That(isNamed && refusal.Message.Contains(refusal.Path),
-                $"{damage} is refused without naming a file: {refusal.Message}");
+            SimAssert.That(
+                isNamed && refusal.Message.Contains(refusal.Path),
+                $"{damage} is refused without naming a file: {refusal.Message}"
+            );
             world.Coverage.Hit($"damaged {damage.Region} refused");
             return;
         }
 
         string which = $"{damage} on a copy of the disk of {machine.Id}";
-        SimAssert.That(found.Start.HardState == whole.Start.HardState,
-            $"{which}: startup finds {found.Start.HardState}, not {whole.Start.HardState}");
+        SimAssert.That(
+            found.Start.HardState == whole.Start.HardState,
+            $"{which}: startup finds {found.Start.HardState}, not {whole.Start.HardState}"
+        );
 
         // Part of the unacknowledged tail of the log may be lost, together with the commit indexes recorded there.
         bool isSameState = found.StateHash == whole.StateHash || found.Start.Applied.Index < whole.Start.Applied.Index;
         SimAssert.That(
             found.Start.Base == whole.Start.Base && isSameState,
-                $"{which}: startup begins after {found.Start.Base} with state {found.StateHash}, not after {whole.Start.Base} with {whole.StateHash}");
+            $"{which}: startup begins after {found.Start.Base} with state {found.StateHash}, not after {whole.Start.Base} with {whole.StateHash}"
+        );
         long durable = machine.Replica!.Core.DurableIndex;
-        SimAssert.That(found.LastIndex >= durable,
-            $"{which}: startup finds the log up to {found.LastIndex}, although {durable} was known to be durable");
+        SimAssert.That(
+            found.LastIndex >= durable,
+            $"{which}: startup finds the log up to {found.LastIndex}, although {durable} was known to be durable"
+        );
         for (int place = 0; place < found.Start.Batches.Count; place++)
         {
             // Compare the bytes, because a matching checksum does not prove that the whole record is intact.
@@ -74,8 +83,11 @@ internal sealed class DiskDamageInvariants(SimulatedWorld world)
     private static RecoveredState Recover(SimulatedDisk disk)
     {
         using DataDirectory directory = disk.OpenDataDirectory(SimulatedMachine.DataPath);
-        NodeIdentity identity = directory.Identity ?? throw new SimulationFailureException("a damaged directory is accepted as an empty one");
-        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, SimulatedMachine.Wal, nowMs: 0, () => 0);
+        NodeIdentity identity = directory.Identity
+            ?? throw new SimulationFailureException("a damaged directory is accepted as an empty one");
+        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, SimulatedMachine.Wal, nowMs: 0, () =>
+            0
+        );
         using WriteAheadLog log = recovered.Log;
         return new RecoveredState(recovered.Start.Initial, recovered.Start.Store.Current.Hash);
     }

@@ -6,7 +6,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Compares the stores' history with the model: every revision on some machine, and now and then a machine's oldest revisions.</summary>
+/// <summary>
+/// Compares the stores' history with the model: every revision on some machine, and now and then a machine's oldest
+/// revisions.
+/// </summary>
 internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants invariants)
 {
     private static readonly WatchQuery Everything = new(KeyRange.From(default)) { WantsPrevious = true };
@@ -32,7 +35,17 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
             _stores[machine] = replica.Store;
             int filter = _random.Below(4);
             KeyRange keys = KeyRange.Prefix(Encoding.ASCII.GetBytes(Prefixes[_random.Below(Prefixes.Length)]));
-            ComparePiece(machine, view, new WatchQuery(keys) { HasPuts = filter != 1, HasDeletes = filter != 2, WantsPrevious = filter != 3 }, after: 1);
+            ComparePiece(
+                machine,
+                view,
+                new WatchQuery(keys)
+                {
+                    HasPuts = filter != 1,
+                    HasDeletes = filter != 2,
+                    WantsPrevious = filter != 3,
+                },
+                after: 1
+            );
         }
 
         if (_random.OneIn(20))
@@ -44,24 +57,33 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
     /// <summary>Compares all new revisions of a running machine.</summary>
     public void CatchUp(SimulatedMachine machine)
     {
-        for (KvView view = machine.Replica!.View!; _compared < view.Revision;)
+        for (KvView view = machine.Replica!.View!; _compared < view.Revision; )
         {
             _compared = ComparePiece(machine, view, Everything, _compared);
         }
     }
 
-    private static string Describe(IEnumerable<WatchedChange> changes) => string.Join(", ", changes.Select(
-        change => $"{Encoding.ASCII.GetString(change.Item.Key.Span)}@{change.Item.ModRevision} v{change.Previous?.Version ?? 0} to v{change.Item.Version}"));
+    private static string Describe(IEnumerable<WatchedChange> changes) =>
+        string.Join(
+            ", ",
+            changes.Select(change =>
+                $"{Encoding.ASCII.GetString(change.Item.Key.Span)}@{change.Item.ModRevision} v{change.Previous?.Version ?? 0} to v{change.Item.Version}"
+            )
+        );
 
-    /// <summary>Compares some of the changes after a revision, or the oldest ones if that revision is compacted.</summary>
+    /// <summary>
+    /// Compares some of the changes after a revision, or the oldest ones if that revision is compacted.
+    /// </summary>
     /// <returns>The last revision that was compared.</returns>
     private long ComparePiece(SimulatedMachine machine, KvView view, WatchQuery query, long after)
     {
         if (after + 1 < view.FirstChange)
         {
             long droppable = invariants.Model.DroppableAt(view.AppliedIndex);
-            SimAssert.That(view.WatchableRevision - 1 <= droppable,
-                $"the history of {machine.Id} begins at revision {view.WatchableRevision}, but it may be gone only up to {droppable}");
+            SimAssert.That(
+                view.WatchableRevision - 1 <= droppable,
+                $"the history of {machine.Id} begins at revision {view.WatchableRevision}, but it may be gone only up to {droppable}"
+            );
             after = view.FirstChange - 1;
         }
 
@@ -74,25 +96,37 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
         using KvReader reader = view.OpenReader();
         (long upTo, long neededBytes) = WatchHistory.Read(reader, query, after, messages, _random.Between(1, 8000));
         upTo = neededBytes > 0 ? WatchHistory.Read(reader, query, upTo, messages, neededBytes).Revision : upTo;
-        SimAssert.That(upTo > after && upTo <= view.Revision, $"{machine.Id} reads its history from revision {after} to {upTo}");
+        SimAssert.That(
+            upTo > after && upTo <= view.Revision,
+            $"{machine.Id} reads its history from revision {after} to {upTo}"
+        );
         world.Coverage.Hit("history read in pieces", upTo < view.Revision ? 1 : 0);
 
         // Expect exactly one message for each revision that has matching changes, in order.
         int next = 0;
         for (long revision = after + 1; revision <= upTo; revision++)
         {
-            List<WatchedChange> expected = invariants.Model.Keys[revision].Changes.FindAll(
-                change => query.Keys.Contains(change.Item.Key.Span) && (change.Item.Version > 0 ? query.HasPuts : query.HasDeletes));
+            List<WatchedChange> expected = invariants
+                .Model.Keys[revision]
+                .Changes.FindAll(change =>
+                    query.Keys.Contains(change.Item.Key.Span)
+                    && (change.Item.Version > 0 ? query.HasPuts : query.HasDeletes)
+                );
             if (expected.Count > 0)
             {
                 WatchMessage got = next < messages.Count ? messages[next++] : new WatchMessage(revision);
-                SimAssert.That(got.Revision == revision && AreSame(view, query, got, expected),
-                    $"the history of {machine.Id} has [{Describe(got.Changes)}], but the model has [{Describe(expected)}]");
+                SimAssert.That(
+                    got.Revision == revision && AreSame(view, query, got, expected),
+                    $"the history of {machine.Id} has [{Describe(got.Changes)}], but the model has [{Describe(expected)}]"
+                );
                 world.Coverage.Hit("history had several changes in one revision", expected.Count > 1 ? 1 : 0);
             }
         }
 
-        SimAssert.That(next == messages.Count, $"the history of {machine.Id} has [{Describe(messages[next].Changes)}], but the model has no more");
+        SimAssert.That(
+            next == messages.Count,
+            $"the history of {machine.Id} has [{Describe(messages[next].Changes)}], but the model has no more"
+        );
         return upTo;
     }
 
@@ -102,16 +136,29 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
         for (int i = 0; areSame && i < expected.Count; i++)
         {
             // At or below the compacted revision, the previous value of a key may no longer be available.
-            bool hasPrevious = query.WantsPrevious && (got.Revision > view.CompactedRevision || got.Changes[i].Previous is not null);
-            areSame = IsSame(view, got.Changes[i].Item, expected[i].Item)
-                && IsSame(view, got.Changes[i].Previous ?? default, hasPrevious ? expected[i].Previous ?? default : default);
-            world.Coverage.Hit("history had a key that expired", expected[i].Item is { Version: 0, Lease: not 0 } ? 1 : 0);
+            bool hasPrevious =
+                query.WantsPrevious && (got.Revision > view.CompactedRevision || got.Changes[i].Previous is not null);
+            areSame =
+                IsSame(view, got.Changes[i].Item, expected[i].Item)
+                && IsSame(
+                    view,
+                    got.Changes[i].Previous ?? default,
+                    hasPrevious ? expected[i].Previous ?? default : default
+                );
+            world.Coverage.Hit(
+                "history had a key that expired",
+                expected[i].Item is { Version: 0, Lease: not 0 } ? 1 : 0
+            );
         }
 
         return areSame;
     }
 
-    private bool IsSame(KvView view, KvItem got, KvItem expected) => got with { Key = expected.Key, Value = expected.Value } == expected
+    private bool IsSame(KvView view, KvItem got, KvItem expected) =>
+        got with { Key = expected.Key, Value = expected.Value } == expected
         && got.Key.Span.SequenceEqual(expected.Key.Span)
-        && (got.Value.Span.SequenceEqual(expected.Value.Span) || (got.Value.Span is [CorruptKeyVersion.Mark, ..] && invariants.Corruption.IsIn(view)));
+        && (
+            got.Value.Span.SequenceEqual(expected.Value.Span)
+            || (got.Value.Span is [CorruptKeyVersion.Mark, ..] && invariants.Corruption.IsIn(view))
+        );
 }

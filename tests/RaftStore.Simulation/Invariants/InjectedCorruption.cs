@@ -17,9 +17,11 @@ internal sealed record CorruptKeyVersion(string Key, long ModRevision)
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
-/// <remarks>The simulator knows which value it corrupted, so it can recognise every state and response that contains this value. Corrupted states and responses
-/// are exempt only from the state equality and linearizability checks. The corrupted value can reach another machine only in a snapshot from a corrupted
-/// leader.</remarks>
+/// <remarks>
+/// The simulator knows which value it corrupted, so it can recognise every state and response that contains this value.
+/// Corrupted states and responses are exempt only from the state equality and linearizability checks. The corrupted
+/// value can reach another machine only in a snapshot from a corrupted leader.
+/// </remarks>
 internal sealed class InjectedCorruption(SimulatedWorld world)
 {
     private bool _hasLed;
@@ -45,8 +47,10 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
         byte[] key = Encoding.ASCII.GetBytes(Version.Key);
 
         // A key version may still be in memory after the store has dropped it.
-        return view.Versions.Find(key, ChangeId.EndOf(Math.Max(Version.ModRevision, view.Summary.DroppedRevision))) is { } version
-            && version.ModRevision == Version.ModRevision && version.Value is [CorruptKeyVersion.Mark, ..];
+        return view.Versions.Find(key, ChangeId.EndOf(Math.Max(Version.ModRevision, view.Summary.DroppedRevision)))
+                is { } version
+            && version.ModRevision == Version.ModRevision
+            && version.Value is [CorruptKeyVersion.Mark, ..];
     }
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>
@@ -60,7 +64,10 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
         if (machine != Victim && !HasSpread)
         {
             HasSpread = true;
-            SimAssert.That(_hasLed, $"the corrupt value of {Victim!.Id} is in the state of {machine.Id}, although it has not led");
+            SimAssert.That(
+                _hasLed,
+                $"the corrupt value of {Victim!.Id} is in the state of {machine.Id}, although it has not led"
+            );
             world.Trace.Print($"{machine.Id} has received the corrupt state in a snapshot");
             world.Coverage.Hit("corrupt state spread by a leader's snapshot");
         }
@@ -68,9 +75,13 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
         _hasLed |= machine.Replica.Core.Role == Raft.RaftRole.Leader;
     }
 
-    /// <summary>Called when a client received a value. Reads of a corrupted value are left out of the recorded history.</summary>
-    /// <returns>True if the client received the corrupted value. A machine may return a corrupted value only if its own state is corrupted, or if the corrupted
-    /// machine has been leader. Any other corrupted response fails the run.</returns>
+    /// <summary>
+    /// Called when a client received a value. Reads of a corrupted value are left out of the recorded history.
+    /// </summary>
+    /// <returns>
+    /// True if the client received the corrupted value. A machine may return a corrupted value only if its own state is
+    /// corrupted, or if the corrupted machine has been leader. Any other corrupted response fails the run.
+    /// </returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptKeyVersion.IsCorrupt(value))
@@ -78,7 +89,10 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
             return false;
         }
 
-        SimAssert.That(_hasLed || IsIn(machine.Replica!.View), $"{machine.Id} returns the corrupt value {value}, although its state is correct");
+        SimAssert.That(
+            _hasLed || IsIn(machine.Replica!.View),
+            $"{machine.Id} returns the corrupt value {value}, although its state is correct"
+        );
         world.Coverage.Hit("corrupt value served before the corruption was detected");
         return true;
     }

@@ -5,7 +5,11 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Invariants of the logs in memory.</summary>
-internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationInvariants configurations, ModelInvariants model)
+internal sealed class LogInvariants(
+    ClusterInvariants invariants,
+    ConfigurationInvariants configurations,
+    ModelInvariants model
+)
 {
     private readonly Dictionary<(long FirstIndex, long Term), ObservedEntryBatch> _known = [];
     private readonly Dictionary<EntryId, EntryBatch> _byEnd = [];
@@ -38,8 +42,11 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    /// <summary>I3: a committed entry is in the log of every later leader. A new leader is exempt if its term is older than the term in which the entry was
-    /// committed. It is safe for an outdated leader to lack a committed entry, because a quorum has already moved to a newer term.</summary>
+    /// <summary>
+    /// I3: a committed entry is in the log of every later leader. A new leader is exempt if its term is older than the
+    /// term in which the entry was committed. It is safe for an outdated leader to lack a committed entry, because a
+    /// quorum has already moved to a newer term.
+    /// </summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -52,8 +59,10 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             }
 
             bool isThere = firstIndex <= log.Last.Index && log[log.PositionOf(firstIndex)].Crc == committed.Batch.Crc;
-            SimAssert.That(isThere,
-                $"{machine.Id} leads term {core.Term} without {committed.Batch}, which was committed in term {committed.Term}; its log ends in {log.Last}");
+            SimAssert.That(
+                isThere,
+                $"{machine.Id} leads term {core.Term} without {committed.Batch}, which was committed in term {committed.Term}; its log ends in {log.Last}"
+            );
         }
     }
 
@@ -68,8 +77,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return looked.Index > log.Base.Index && log.HoldsBoundary(looked) ? log.PositionOf(looked.Index) + 1 : 0;
     }
 
-    // I2: entries with the same index and term have the same batch and the same previous entry. By induction, two logs that share an entry are identical up to
-    // that entry.
+    // I2: entries with the same index and term have the same batch and the same previous entry. By induction, two logs
+    // that share an entry are identical up to that entry.
     private void CheckMatching(NodeId id, EntryBatch batch, EntryId before)
     {
         ObservedEntryBatch here = new(batch.LastIndex, batch.Crc, before);
@@ -80,15 +89,17 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         else
         {
             ObservedEntryBatch there = _known[(batch.FirstIndex, batch.Term)];
-            SimAssert.That(there == here,
+            SimAssert.That(
+                there == here,
                 $"{id} holds {batch} with checksum {batch.Crc:x8} after {before}, but elsewhere it ended in {there.LastIndex} with checksum "
-                + $"{there.Crc:x8} after {there.Before}");
+                    + $"{there.Crc:x8} after {there.Before}"
+            );
         }
     }
 
-    // I8, with I2: an entry committed at an index stays committed there, on every node. The check walks back from the commit index. The check uses the
-    // simulator's copies of the batches, because the node may have freed its own. Returns false if the simulator knows of no batch that ends at the commit
-    // index.
+    // I8, with I2: an entry committed at an index stays committed there, on every node. The check walks back from the
+    // commit index. The check uses the simulator's copies of the batches, because the node may have freed its own.
+    // Returns false if the simulator knows of no batch that ends at the commit index.
     private bool CheckCommitted(NodeId id, EntryId end, long term)
     {
         bool isKnown = _byEnd.ContainsKey(end);
@@ -97,7 +108,10 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         {
             if (_committed.TryGetValue(batch.FirstIndex, out CommittedBatch? first))
             {
-                SimAssert.That(first.Batch.Crc == batch.Crc, $"{id} commits {batch}, but {first.Batch} was committed there");
+                SimAssert.That(
+                    first.Batch.Crc == batch.Crc,
+                    $"{id} commits {batch}, but {first.Batch} was committed there"
+                );
                 break;
             }
 
@@ -118,8 +132,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return isKnown;
     }
 
-    // I9: log entries may be truncated and replaced while they are being written to disk. After a truncation, the durable index must stay below the new entries
-    // until they are on disk.
+    // I9: log entries may be truncated and replaced while they are being written to disk. After a truncation, the
+    // durable index must stay below the new entries until they are on disk.
     private void CheckDurable(ObservedLog seen, SimulatedMachine machine, RaftNode core)
     {
         if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)
@@ -133,12 +147,15 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             return;
         }
 
-        // If the disk has a lower term at this index, it still holds an entry that was replaced in memory. The disk may report a higher term for this index,
-        // because an index that a snapshot covers is reported with the snapshot's term.
+        // If the disk has a lower term at this index, it still holds an entry that was replaced in memory. The disk may
+        // report a higher term for this index, because an index that a snapshot covers is reported with the snapshot's
+        // term.
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
-        SimAssert.That(onDisk >= durable.Term,
-            $"{machine.Id} considers {durable} durable, but its disk holds {(onDisk < 0 ? "nothing" : $"term {onDisk}")}");
+        SimAssert.That(
+            onDisk >= durable.Term,
+            $"{machine.Id} considers {durable} durable, but its disk holds {(onDisk < 0 ? "nothing" : $"term {onDisk}")}"
+        );
         if (durable == core.LastEntry)
         {
             seen.IsTruncatedWhileWriting = false;
@@ -180,7 +197,10 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         /// <summary>The durable index that was last compared with the durable image.</summary>
         public EntryId Durable { get; set; }
 
-        /// <summary>True if entries were replaced before they became durable. This property is reset once the whole log is durable.</summary>
+        /// <summary>
+        /// True if entries were replaced before they became durable. This property is reset once the whole log is
+        /// durable.
+        /// </summary>
         public bool IsTruncatedWhileWriting { get; set; }
     }
 

@@ -5,8 +5,10 @@ using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>No nonce encrypts two different messages under one key, or AES-GCM would reveal both. That could happen where a torn write is overwritten, or where
-/// two copies of a disk go on from the same position.</summary>
+/// <summary>
+/// No nonce encrypts two different messages under one key, or AES-GCM would reveal both. That could happen where a torn
+/// write is overwritten, or where two copies of a disk go on from the same position.
+/// </summary>
 internal sealed class NonceInvariants
 {
     private readonly Dictionary<(string Key, string Nonce), string> _tags = [];
@@ -34,10 +36,17 @@ internal sealed class NonceInvariants
     private void ScanSegment(string path, ReadOnlySpan<byte> content)
     {
         const int KindOffset = 24;
-        for (int offset = SegmentHeader.Bytes; offset + RecordHeader.Bytes <= content.Length; offset += RecordHeader.Alignment)
+        for (
+            int offset = SegmentHeader.Bytes;
+            offset + RecordHeader.Bytes <= content.Length;
+            offset += RecordHeader.Alignment
+        )
         {
             ReadOnlySpan<byte> rest = content[offset..];
-            if (rest[KindOffset] != (byte)RecordKind.EncryptedBatch || !RecordHeader.TryDecode(rest, out RecordHeader header, out _))
+            if (
+                rest[KindOffset] != (byte)RecordKind.EncryptedBatch
+                || !RecordHeader.TryDecode(rest, out RecordHeader header, out _)
+            )
             {
                 continue;
             }
@@ -45,7 +54,11 @@ internal sealed class NonceInvariants
             ReadOnlySpan<byte> body = rest[RecordHeader.Bytes..];
             if (header.BodyBytes <= body.Length && Crc32C.Compute(body[..(int)header.BodyBytes]) == header.BodyCrc)
             {
-                Add(path, $"{Convert.ToHexString(body[..sizeof(uint)])} for segment {header.Position.Segment}", body[sizeof(uint)..]);
+                Add(
+                    path,
+                    $"{Convert.ToHexString(body[..sizeof(uint)])} for segment {header.Position.Segment}",
+                    body[sizeof(uint)..]
+                );
             }
         }
     }
@@ -57,7 +70,11 @@ internal sealed class NonceInvariants
         try
         {
             using IFile file = EncryptedFile.Open(disk.Open(path, FileOpenMode.Read), path, disk.Keys);
-            for (int chunk = 0; file is EncryptedFile && file.Read((long)chunk * plaintext.Length, plaintext) is > 0 and int count; chunk++)
+            for (
+                int chunk = 0;
+                file is EncryptedFile && file.Read((long)chunk * plaintext.Length, plaintext) is > 0 and int count;
+                chunk++
+            )
             {
                 if (plaintext.AsSpan(..count).ContainsAnyExcept((byte)0))
                 {
@@ -77,6 +94,9 @@ internal sealed class NonceInvariants
     {
         string nonce = Convert.ToHexString(message[..Cipher.NonceBytes]);
         string tag = Convert.ToHexString(message[Cipher.NonceBytes..Cipher.OverheadBytes]);
-        SimAssert.That(_tags.TryAdd((key, nonce), tag) || _tags[(key, nonce)] == tag, $"{path} uses the nonce {nonce} again with the key {key}");
+        SimAssert.That(
+            _tags.TryAdd((key, nonce), tag) || _tags[(key, nonce)] == tag,
+            $"{path} uses the nonce {nonce} again with the key {key}"
+        );
     }
 }

@@ -5,8 +5,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I5: a node's durable index and a leader's match indexes never decrease. A leader computes its commit index from the durable and match
-/// indexes.</summary>
+/// <summary>
+/// I5: a node's durable index and a leader's match indexes never decrease. A leader computes its commit index from the
+/// durable and match indexes.
+/// </summary>
 internal sealed class ProgressInvariants
 {
     private readonly Dictionary<NodeId, ObservedProgress> _seen = [];
@@ -33,17 +35,21 @@ internal sealed class ProgressInvariants
         long durable = core.DurableIndex;
         if (durable < seen.Durable)
         {
-            SimAssert.That(core.Truncations > seen.Truncations,
-                $"{id} goes back from durable index {seen.Durable} to {durable}, but nothing was removed from its log");
-            SimAssert.That(durable >= Math.Min(seen.Durable, seen.Commit),
-                $"{id} goes back from durable index {seen.Durable} to {durable}, although it knew {seen.Commit} to be committed");
+            SimAssert.That(
+                core.Truncations > seen.Truncations,
+                $"{id} goes back from durable index {seen.Durable} to {durable}, but nothing was removed from its log"
+            );
+            SimAssert.That(
+                durable >= Math.Min(seen.Durable, seen.Commit),
+                $"{id} goes back from durable index {seen.Durable} to {durable}, although it knew {seen.Commit} to be committed"
+            );
         }
 
         (seen.Durable, seen.Commit, seen.Truncations) = (durable, core.CommitIndex, core.Truncations);
     }
 
-    // A follower's match index must not decrease within a term. Ids are never reused, so a lower match index cannot come from a follower that left and
-    // rejoined.
+    // A follower's match index must not decrease within a term. Ids are never reused, so a lower match index cannot
+    // come from a follower that left and rejoined.
     private static void CheckMatches(NodeId id, ObservedProgress seen, RaftNode core)
     {
         ReadOnlySpan<Progress> followers = core.Followers;
@@ -52,12 +58,19 @@ internal sealed class ProgressInvariants
         for (int place = 0; place < followers.Length; place++)
         {
             Progress follower = followers[place];
-            SimAssert.That(follower.MatchIndex <= core.LastEntry.Index,
-                $"{id} considers {follower.MatchIndex} durable on {follower.Id}, but its own log ends in {core.LastEntry}");
+            SimAssert.That(
+                follower.MatchIndex <= core.LastEntry.Index,
+                $"{id} considers {follower.MatchIndex} durable on {follower.Id}, but its own log ends in {core.LastEntry}"
+            );
             isSameList = isSameList && seen.Matches[place].Id == follower.Id;
-            long before = isSameList ? seen.Matches[place].Index : isSameTerm ? seen.MatchOf(follower.Id) : 0;
-            SimAssert.That(follower.MatchIndex >= before,
-                $"{id} lowers the match index of {follower.Id} from {before} to {follower.MatchIndex} in term {core.Term}");
+            long before =
+                isSameList ? seen.Matches[place].Index
+                : isSameTerm ? seen.MatchOf(follower.Id)
+                : 0;
+            SimAssert.That(
+                follower.MatchIndex >= before,
+                $"{id} lowers the match index of {follower.Id} from {before} to {follower.MatchIndex} in term {core.Term}"
+            );
         }
 
         seen.Keep(core.Term, followers, isSameList);

@@ -4,8 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Clients would notice an unsafe read index
-/// only if another leader happened to write at the same moment.</summary>
+/// <summary>
+/// Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Clients
+/// would notice an unsafe read index only if another leader happened to write at the same moment.
+/// </summary>
 internal sealed class ReadInvariants
 {
     private readonly Dictionary<(NodeId From, long Id), PendingReadIndex> _asked = [];
@@ -26,8 +28,10 @@ internal sealed class ReadInvariants
         {
             case ReadIndexRequest request:
                 // Request ids must be unique, so that a late response cannot be matched to the wrong request.
-                SimAssert.That(_ids.Add((request.From, request.Id.Value)),
-                    $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before");
+                SimAssert.That(
+                    _ids.Add((request.From, request.Id.Value)),
+                    $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before"
+                );
                 _asked.Add((request.From, request.Id.Value), new PendingReadIndex(_messages, _committed));
                 break;
             case Heartbeat heartbeat:
@@ -37,7 +41,8 @@ internal sealed class ReadInvariants
                 (NodeId, long, NodeId) voter = (response.To, response.Term, response.From);
                 _onResponse[voter] = Math.Max(_onResponse.GetValueOrDefault(voter), response.ReadRound);
                 break;
-            case ReadIndexResponse { Index: >= 0 } response when _asked.Remove((response.To, response.Id.Value), out PendingReadIndex asked):
+            case ReadIndexResponse { Index: >= 0 } response
+                when _asked.Remove((response.To, response.Id.Value), out PendingReadIndex asked):
                 Check(sender, response, asked);
                 break;
         }
@@ -47,12 +52,16 @@ internal sealed class ReadInvariants
     {
         SimAssert.That(
             response.Index >= asked.Committed,
-            $"{leader.Id} responds to a read of {response.To} with index {response.Index}, although {asked.Committed} was committed when it was asked");
+            $"{leader.Id} responds to a read of {response.To} with index {response.Index}, although {asked.Committed} was committed when it was asked"
+        );
         Configuration configuration = leader.Replica!.Core.Configuration;
-        bool isConfirmed = HasMajority(configuration.VoterIds, response, asked.Message)
+        bool isConfirmed =
+            HasMajority(configuration.VoterIds, response, asked.Message)
             && (!configuration.IsJoint || HasMajority(configuration.OutgoingIds, response, asked.Message));
-        SimAssert.That(isConfirmed,
-            $"{leader.Id} responds to a read of {response.To} in term {response.Term} before a majority has confirmed it after the read began");
+        SimAssert.That(
+            isConfirmed,
+            $"{leader.Id} responds to a read of {response.To} in term {response.Term} before a majority has confirmed it after the read began"
+        );
     }
 
     private bool HasMajority(ImmutableArray<NodeId> voters, ReadIndexResponse response, long askedAt)
@@ -63,7 +72,12 @@ internal sealed class ReadInvariants
             long round = _onResponse.GetValueOrDefault((response.From, response.Term, voter));
 
             // A follower's request for a read index also counts as that follower's confirmation of the leader.
-            confirming += voter == response.From || voter == response.To || _rounds.GetValueOrDefault((response.From, response.Term, round)) > askedAt ? 1 : 0;
+            confirming +=
+                voter == response.From
+                || voter == response.To
+                || _rounds.GetValueOrDefault((response.From, response.Term, round)) > askedAt
+                    ? 1
+                    : 0;
         }
 
         return 2 * confirming > voters.Length;

@@ -5,28 +5,41 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Tests recovery from quorum loss on one member's disk. At the end of a run, the product's own recovery runs in place on a copy of the durable image,
-/// while the power is cut at random operations.</summary>
+/// <summary>
+/// Tests recovery from quorum loss on one member's disk. At the end of a run, the product's own recovery runs in place
+/// on a copy of the durable image, while the power is cut at random operations.
+/// </summary>
 internal sealed class RecoveryInvariants(SimulatedWorld world)
 {
     private const long RaiseBy = 1_000_000;
 
-    /// <summary>The approximate number of disk operations of a recovery. The number is slightly too high, so some recoveries finish before the scheduled power
-    /// cut strikes.</summary>
+    /// <summary>
+    /// The approximate number of disk operations of a recovery. The number is slightly too high, so some recoveries
+    /// finish before the scheduled power cut strikes.
+    /// </summary>
     private const int MaxOperations = 80;
 
     private const int MaxCuts = 3;
 
     private readonly RandomStream _random = new(world.Seed, "recovery");
 
-    /// <summary>Runs a recovery on a machine that has applied and synced its whole log. A machine that has applied its whole log has every acknowledged write
-    /// on disk, and no uncommitted entries.</summary>
+    /// <summary>
+    /// Runs a recovery on a machine that has applied and synced its whole log. A machine that has applied its whole log
+    /// has every acknowledged write on disk, and no uncommitted entries.
+    /// </summary>
     public void AtEnd()
     {
-        // Use only machines that have applied their whole log. If a log had unapplied entries, recovery could change the state by applying entries that were
-        // never committed.
-        SimulatedMachine[] up = [.. world.Machines.Where(machine => machine.Replica is { View: { } view } replica && !machine.IsDamaged
-            && replica.Core.LastEntry.Index == view.AppliedIndex && replica.Core.DurableIndex == view.AppliedIndex)];
+        // Use only machines that have applied their whole log. If a log had unapplied entries, recovery could change
+        // the state by applying entries that were never committed.
+        SimulatedMachine[] up =
+        [
+            .. world.Machines.Where(machine =>
+                machine.Replica is { View: { } view } replica
+                && !machine.IsDamaged
+                && replica.Core.LastEntry.Index == view.AppliedIndex
+                && replica.Core.DurableIndex == view.AppliedIndex
+            ),
+        ];
         if (up.Length == 0)
         {
             return;
@@ -34,8 +47,13 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
 
         SimulatedMachine lost = up[_random.Below(up.Length)];
         SimulatedDisk disk = lost.Disk.CopyDurable();
-        RestoredCluster plan = new(new ClusterId(world.Cluster.Value ^ 2), lost.Name, lost.Address, lost.Replica!.View!.AppliedIndex + RaiseBy,
-            lost.Replica.View.Revision + RaiseBy);
+        RestoredCluster plan = new(
+            new ClusterId(world.Cluster.Value ^ 2),
+            lost.Name,
+            lost.Address,
+            lost.Replica!.View!.AppliedIndex + RaiseBy,
+            lost.Replica.View.Revision + RaiseBy
+        );
         for (int cuts = 0; !TryRecover(lost, disk, plan, isCut: cuts < MaxCuts); cuts++)
         {
             disk.PowerCut();
@@ -48,7 +66,8 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
         world.Coverage.Hit("new cluster recovered");
     }
 
-    // Runs the steps of "raftstore recover"; the caller retries after each power cut. Returns false if the power was cut.
+    // Runs the steps of "raftstore recover"; the caller retries after each power cut. Returns false if the power was
+    // cut.
     private bool TryRecover(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan, bool isCut)
     {
         disk.CutPowerAfter(isCut ? _random.Between(1, MaxOperations) : -1);
@@ -99,15 +118,25 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
         SimAssert.That(
             revision == lost.Replica!.View!.Revision && hash == lost.Replica.View.Hash,
             $"the disk of {lost.Id} holds revision {revision} with hash {hash}, but its node showed {lost.Replica.View.Revision} with "
-                + $"{lost.Replica.View.Hash}");
+                + $"{lost.Replica.View.Hash}"
+        );
     }
 
     private static void CheckNew(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan)
     {
         using DataDirectory directory = disk.OpenDataDirectory(SimulatedMachine.DataPath);
-        SimAssert.That(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
-            $"{lost.Id} was recovered, but its directory belongs to {directory.Identity}");
-        RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, SimulatedMachine.Wal, nowMs: 0, () => 0);
+        SimAssert.That(
+            directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
+            $"{lost.Id} was recovered, but its directory belongs to {directory.Identity}"
+        );
+        RecoveredNode recovered = NodeRecovery.Recover(
+            disk,
+            directory,
+            directory.Identity!,
+            SimulatedMachine.Wal,
+            nowMs: 0,
+            () => 0
+        );
         using WriteAheadLog log = recovered.Log;
         long revision = lost.Replica!.View!.Revision + RaiseBy;
         long found = recovered.Start.Store.Current.Revision;

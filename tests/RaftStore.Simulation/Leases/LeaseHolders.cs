@@ -29,7 +29,9 @@ internal enum LeasePhase
 /// <summary>Clients that hold one lease after another, and send each request to a random machine.</summary>
 internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules)
 {
-    /// <summary>How much too long the remaining time of a lease may be, in milliseconds, if the leader renews it in memory.</summary>
+    /// <summary>
+    /// How much too long the remaining time of a lease may be, in milliseconds, if the leader renews it in memory.
+    /// </summary>
     private const long MaxLeaderErrorMs = 300;
 
     /// <summary>The same for other leases. A node's cluster time may be a second old.</summary>
@@ -41,7 +43,10 @@ internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules)
 
     private readonly RandomStream _random = context.RandomFor("lease holders");
     private readonly Administrator _administrator = new(context);
-    private readonly ServiceClient[] _clients = [.. Enumerable.Range(1, Count).Select(address => new ServiceClient(context, User, address))];
+    private readonly ServiceClient[] _clients =
+    [
+        .. Enumerable.Range(1, Count).Select(address => new ServiceClient(context, User, address)),
+    ];
 
     public LeasePhase Phase { get; set; }
 
@@ -102,8 +107,14 @@ internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules)
                 return;
             }
 
-            await context.DelayAsync(_random.Between(0, isPunctual || Phase == LeasePhase.Steady ? lease.TtlMs / 2 : lease.TtlMs));
-            await (Phase != LeasePhase.Abandoned && _random.OneIn(3) ? QueryAsync(client, lease, renewedMs + lease.TtlMs) : Task.CompletedTask);
+            await context.DelayAsync(
+                _random.Between(0, isPunctual || Phase == LeasePhase.Steady ? lease.TtlMs / 2 : lease.TtlMs)
+            );
+            await (
+                Phase != LeasePhase.Abandoned && _random.OneIn(3)
+                    ? QueryAsync(client, lease, renewedMs + lease.TtlMs)
+                    : Task.CompletedTask
+            );
         }
     }
 
@@ -111,25 +122,36 @@ internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules)
     private async Task<bool> RenewAsync(ServiceClient client, LeaseGrant lease)
     {
         SentRenewal sent = rules.Renewing(lease);
-        (SimulatedMachine? machine, Problem? problem) = await CountAsync(client.CallAsync<SimulatedMachine>(async (host, call) =>
-        {
-            using ChangeOutcome outcome = await host.Leases.RenewAsync(call, lease.Id);
-            if (outcome.Problem is null)
-            {
-                rules.Renewed(sent, host.Machine, isDelayed: host.Machine.ResumedMs >= sent.SentMs);
-            }
+        (SimulatedMachine? machine, Problem? problem) = await CountAsync(
+            client.CallAsync<SimulatedMachine>(
+                async (host, call) =>
+                {
+                    using ChangeOutcome outcome = await host.Leases.RenewAsync(call, lease.Id);
+                    if (outcome.Problem is null)
+                    {
+                        rules.Renewed(sent, host.Machine, isDelayed: host.Machine.ResumedMs >= sent.SentMs);
+                    }
 
-            return (host.Machine, outcome.Problem);
-        }, RequiredPermission.Authenticated));
+                    return (host.Machine, outcome.Problem);
+                },
+                RequiredPermission.Authenticated
+            )
+        );
         bool hasEnded = problem?.Type == ProblemType.LeaseNotFound;
-        SimAssert.That(problem is null || hasEnded || Phase > LeasePhase.Calm, $"{machine?.Id} fails to renew a lease without any fault: {problem?.Detail}");
+        SimAssert.That(
+            problem is null || hasEnded || Phase > LeasePhase.Calm,
+            $"{machine?.Id} fails to renew a lease without any fault: {problem?.Detail}"
+        );
         return !hasEnded;
     }
 
     private async Task RevokeAsync(ServiceClient client, LeaseGrant lease)
     {
         rules.Release(lease.Id);
-        if ((await CountAsync(client.WriteAsync(new RevokeLeaseCommand(lease.Id)))).Problem is null && Phase != LeasePhase.Abandoned)
+        if (
+            (await CountAsync(client.WriteAsync(new RevokeLeaseCommand(lease.Id)))).Problem is null
+            && Phase != LeasePhase.Abandoned
+        )
         {
             context.World.Coverage.Hit("renewal refused after a revocation", await RenewAsync(client, lease) ? 0 : 1);
         }
@@ -137,17 +159,24 @@ internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules)
 
     private async Task QueryAsync(ServiceClient client, LeaseGrant lease, long endMs)
     {
-        ((long Ms, bool IsFromLeader)? remaining, _) = await CountAsync(client.CallAsync<(long, bool)?>(async (host, call) =>
-        {
-            using ReadOutcome read = await host.Store.ReadAsync(call, default);
-            return read.View is { } view && view.Table<LeasesView>().Find(lease.Id) is { } found
-                ? ((await host.Leases.RemainingMsAsync(call, view, found), found.IsRenewedInMemory), null) : (null, read.Problem);
-        }));
+        ((long Ms, bool IsFromLeader)? remaining, _) = await CountAsync(
+            client.CallAsync<(long, bool)?>(
+                async (host, call) =>
+                {
+                    using ReadOutcome read = await host.Store.ReadAsync(call, default);
+                    return read.View is { } view && view.Table<LeasesView>().Find(lease.Id) is { } found
+                        ? ((await host.Leases.RemainingMsAsync(call, view, found), found.IsRenewedInMemory), null)
+                        : (null, read.Problem);
+                }
+            )
+        );
         if (Phase <= LeasePhase.Calm && remaining is (long reportedMs, bool isFromLeader))
         {
             long errorMs = reportedMs - Math.Max(0, endMs - context.NowMs);
-            SimAssert.That(errorMs >= -LeaseInvariants.ToleranceMs && errorMs <= (isFromLeader ? MaxLeaderErrorMs : MaxLogErrorMs),
-                $"lease {lease.Id} has {endMs - context.NowMs} ms left, but a node reports {reportedMs}");
+            SimAssert.That(
+                errorMs >= -LeaseInvariants.ToleranceMs && errorMs <= (isFromLeader ? MaxLeaderErrorMs : MaxLogErrorMs),
+                $"lease {lease.Id} has {endMs - context.NowMs} ms left, but a node reports {reportedMs}"
+            );
             context.World.Coverage.Hit("remaining time of a lease came from the leader", isFromLeader ? 1 : 0);
         }
     }

@@ -13,11 +13,15 @@ namespace RaftStore.Simulation.Leases;
 /// <param name="Committed">The lease; null if it had ended.</param>
 internal readonly record struct SentRenewal(LeaseGrant Lease, long SentMs, long Term, long Index, KvLease? Committed);
 
-/// <summary>The three promises of ADR 42. A deposed leader never confirms a renewal. A lease lives as long as its response said. A lease that nobody renews
-/// ends, however often leaders change.</summary>
+/// <summary>
+/// The three promises of ADR 42. A deposed leader never confirms a renewal. A lease lives as long as its response said.
+/// A lease that nobody renews ends, however often leaders change.
+/// </summary>
 internal sealed class LeaseInvariants
 {
-    /// <summary>How much sooner than promised a lease may end, in milliseconds. An event loop's clock may be one tick old.</summary>
+    /// <summary>
+    /// How much sooner than promised a lease may end, in milliseconds. An event loop's clock may be one tick old.
+    /// </summary>
     public const long ToleranceMs = 20;
 
     /// <summary>All changes of leader together may extend a lease by this many milliseconds.</summary>
@@ -26,7 +30,9 @@ internal sealed class LeaseInvariants
     /// <summary>A margin for renewals that are dated ahead, and for the entries that end the leases.</summary>
     private const long MarginMs = 1_000;
 
-    /// <summary>A leader's entries record at least half of its term, apart from this many milliseconds for ticks and commits.</summary>
+    /// <summary>
+    /// A leader's entries record at least half of its term, apart from this many milliseconds for ticks and commits.
+    /// </summary>
     private const long UnrecordedMs = 50;
 
     private readonly SimulatedWorld _world;
@@ -35,7 +41,8 @@ internal sealed class LeaseInvariants
     // For each lease that nobody has revoked: the true time until which it must live.
     private readonly SortedDictionary<long, long> _promises = [];
 
-    // The same for renewals through the log, counted from their responses. Only the leader of that term knows how late a response was.
+    // The same for renewals through the log, counted from their responses. Only the leader of that term knows how late
+    // a response was.
     private readonly Dictionary<long, (long UntilMs, long Term)> _promisesInTerm = [];
 
     // The true time at which each entry was appended.
@@ -62,12 +69,18 @@ internal sealed class LeaseInvariants
 
     private long NowMs => _world.Events.NowMs;
 
-    /// <summary>Called after an iteration of a machine's event loop, before its commits reach the reference store.</summary>
+    /// <summary>
+    /// Called after an iteration of a machine's event loop, before its commits reach the reference store.
+    /// </summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
         long index = core.LastEntry.Index;
-        while (core.LastEntry.Term == core.Term && index > _committed.Index && _appendedMs.TryAdd(new EntryId(index, core.Term), NowMs))
+        while (
+            core.LastEntry.Term == core.Term
+            && index > _committed.Index
+            && _appendedMs.TryAdd(new EntryId(index, core.Term), NowMs)
+        )
         {
             index--;
         }
@@ -84,15 +97,22 @@ internal sealed class LeaseInvariants
     public void Release(long id) => _promises.Remove(id);
 
     /// <summary>Called when a holder sends a renewal.</summary>
-    public SentRenewal Renewing(LeaseGrant lease) => new(lease, NowMs, _committed.Term, _committed.Index, Leases.Find(lease.Id));
+    public SentRenewal Renewing(LeaseGrant lease) =>
+        new(lease, NowMs, _committed.Term, _committed.Index, Leases.Find(lease.Id));
 
     /// <summary>Called when a machine confirms a renewal.</summary>
     /// <param name="isDelayed">True if the machine was paused, so that the response may be older than it seems.</param>
     public void Renewed(SentRenewal sent, SimulatedMachine machine, bool isDelayed)
     {
         (long id, RaftNode core) = (sent.Lease.Id, machine.Replica!.Core);
-        SimAssert.That(core.Term >= sent.Term, $"{machine.Id} confirms a renewal in term {core.Term}, although term {sent.Term} began before it was sent");
-        SimAssert.That(sent.Committed is not null, $"{machine.Id} confirms a renewal of lease {id}, which ended before it was sent");
+        SimAssert.That(
+            core.Term >= sent.Term,
+            $"{machine.Id} confirms a renewal in term {core.Term}, although term {sent.Term} began before it was sent"
+        );
+        SimAssert.That(
+            sent.Committed is not null,
+            $"{machine.Id} confirms a renewal of lease {id}, which ended before it was sent"
+        );
 
         bool isLogged = _renewals.GetValueOrDefault(id).Index > sent.Index;
         Promise(id, (isLogged || isDelayed ? sent.SentMs : NowMs) + sent.Lease.TtlMs);
@@ -101,11 +121,21 @@ internal sealed class LeaseInvariants
             _promisesInTerm[id] = (NowMs + sent.Lease.TtlMs, sent.Term);
         }
 
-        bool metCheckpoint = _checkpoints.TryGetValue(id, out EntryId checkpoint) && checkpoint.Index > sent.Index && _appendedMs[checkpoint] < sent.SentMs;
+        bool metCheckpoint =
+            _checkpoints.TryGetValue(id, out EntryId checkpoint)
+            && checkpoint.Index > sent.Index
+            && _appendedMs[checkpoint] < sent.SentMs;
         _world.Coverage.Hit(
-            !isLogged ? core.Role == RaftRole.Leader ? "lease renewed in memory on the leader" : "lease renewed in memory through a follower"
-            : metCheckpoint ? "renewal went to the log while its checkpoint was in flight"
-            : sent.Committed!.IsRenewedInMemory ? "renewal in memory fell back to the log" : "lease renewed in the log");
+            !isLogged
+                ? core.Role == RaftRole.Leader
+                    ? "lease renewed in memory on the leader"
+                    : "lease renewed in memory through a follower"
+                : metCheckpoint
+                    ? "renewal went to the log while its checkpoint was in flight"
+                    : sent.Committed!.IsRenewedInMemory
+                        ? "renewal in memory fell back to the log"
+                        : "lease renewed in the log"
+        );
     }
 
     /// <summary>Called after each term that follows the last renewal.</summary>
@@ -113,12 +143,15 @@ internal sealed class LeaseInvariants
     /// <returns>True if no lease is left.</returns>
     public bool AreAllEnded(long ledMs)
     {
-        // The first of these leaders may restart the TTL. Time without a leader does not count, because nobody could renew a lease then.
+        // The first of these leaders may restart the TTL. Time without a leader does not count, because nobody could
+        // renew a lease then.
         _abandonedMs += Math.Max(0, ledMs - UnrecordedMs) / 2;
         foreach (KvLease lease in Leases.All)
         {
-            SimAssert.That(_abandonedMs <= lease.TtlMs + MaxGraceMs + MarginMs,
-                $"nobody renews lease {lease.Id} of {lease.TtlMs} ms, but it is alive after leaders have worked for {2 * _abandonedMs} ms");
+            SimAssert.That(
+                _abandonedMs <= lease.TtlMs + MaxGraceMs + MarginMs,
+                $"nobody renews lease {lease.Id} of {lease.TtlMs} ms, but it is alive after leaders have worked for {2 * _abandonedMs} ms"
+            );
         }
 
         return Leases.LeaseCount == 0;
@@ -134,7 +167,9 @@ internal sealed class LeaseInvariants
                 continue;
             }
 
-            ReadOnlySpan<byte> command = CommandLayout.TryRead(entry.Payload, out GuardedCommand guarded) ? guarded.Inner : entry.Payload;
+            ReadOnlySpan<byte> command = CommandLayout.TryRead(entry.Payload, out GuardedCommand guarded)
+                ? guarded.Inner
+                : entry.Payload;
             if (CommandLayout.TryRead(command, out RenewLeasesCommand renewal))
             {
                 foreach (long id in renewal.Ids)
@@ -147,7 +182,9 @@ internal sealed class LeaseInvariants
                 foreach ((long id, _) in checkpoint.Leases)
                 {
                     _checkpoints[id] = entry.Id;
-                    _world.Coverage.Hit(_renewals[id].Term == entry.Id.Term ? "idle lease checkpointed" : "inherited lease checkpointed");
+                    _world.Coverage.Hit(
+                        _renewals[id].Term == entry.Id.Term ? "idle lease checkpointed" : "inherited lease checkpointed"
+                    );
                 }
             }
         }
@@ -155,18 +192,28 @@ internal sealed class LeaseInvariants
         CheckPromises();
     }
 
-    // A promise is broken as soon as the committed state lets the lease end too early, even if a later renewal or leader happens to save it.
+    // A promise is broken as soon as the committed state lets the lease end too early, even if a later renewal or
+    // leader happens to save it.
     private void CheckPromises()
     {
         foreach ((long id, long untilMs) in _promises.ToArray())
         {
             KvLease? lease = Leases.Find(id);
-            long endMs = lease is null ? NowMs : lease.IsRenewedInMemory ? untilMs : Leases.EndOf(lease) + _lagMs;
-            SimAssert.That(endMs >= untilMs - ToleranceMs, $"lease {id} can end {untilMs - endMs} ms sooner than its holder was told");
+            long endMs =
+                lease is null ? NowMs
+                : lease.IsRenewedInMemory ? untilMs
+                : Leases.EndOf(lease) + _lagMs;
+            SimAssert.That(
+                endMs >= untilMs - ToleranceMs,
+                $"lease {id} can end {untilMs - endMs} ms sooner than its holder was told"
+            );
             if (lease is null)
             {
                 (long dueMs, long term) = _promisesInTerm.GetValueOrDefault(id);
-                SimAssert.That(term != _committed.Term || NowMs >= dueMs - ToleranceMs, $"lease {id} ends {dueMs - NowMs} ms sooner than its holder was told");
+                SimAssert.That(
+                    term != _committed.Term || NowMs >= dueMs - ToleranceMs,
+                    $"lease {id} ends {dueMs - NowMs} ms sooner than its holder was told"
+                );
                 _promises.Remove(id);
             }
         }

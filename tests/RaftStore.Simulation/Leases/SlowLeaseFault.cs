@@ -7,14 +7,19 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Leases;
 
-/// <summary>Keeps the disks slow, and perhaps a follower paused, while clients take a lease, renew it once and leave. Their leases must end although neither
-/// the faults nor the clients do.</summary>
+/// <summary>
+/// Keeps the disks slow, and perhaps a follower paused, while clients take a lease, renew it once and leave. Their
+/// leases must end although neither the faults nor the clients do.
+/// </summary>
 internal sealed class SlowLeaseFault(SimulatedWorld world)
 {
     private const long DurationMs = 25_000;
     private const long TtlMs = 3_000;
 
-    /// <summary>A lease's TTL, as much grace, and up to two slow writes for each of its grant, renewal, checkpoint and expiry; with a margin.</summary>
+    /// <summary>
+    /// A lease's TTL, as much grace, and up to two slow writes for each of its grant, renewal, checkpoint and expiry;
+    /// with a margin.
+    /// </summary>
     private const long MaxLifeMs = 16_000;
 
     private readonly RandomStream _random = new(world.Seed, "slow leases");
@@ -22,7 +27,8 @@ internal sealed class SlowLeaseFault(SimulatedWorld world)
     public void Check(ConvergedCluster cluster)
     {
         SimulatedMachine leader = cluster.AwaitLeader();
-        SimulatedMachine? paused = cluster.HasSpareVoter && _random.OneIn(2) ? cluster.Voters.First(voter => voter != leader) : null;
+        SimulatedMachine? paused =
+            cluster.HasSpareVoter && _random.OneIn(2) ? cluster.Voters.First(voter => voter != leader) : null;
         paused?.Pause();
         SetDelay(_random.Between(400_000, 900_000));
         if (_random.OneIn(2))
@@ -31,7 +37,11 @@ internal sealed class SlowLeaseFault(SimulatedWorld world)
         }
 
         Dictionary<long, long> sentMs = [];
-        for (long endMs = world.Events.NowMs + DurationMs; world.Events.NowMs < endMs; world.RunFor(_random.Between(100, 300)))
+        for (
+            long endMs = world.Events.NowMs + DurationMs;
+            world.Events.NowMs < endMs;
+            world.RunFor(_random.Between(100, 300))
+        )
         {
             long id = sentMs.Count + 1;
             sentMs[id] = world.Events.NowMs;
@@ -40,7 +50,10 @@ internal sealed class SlowLeaseFault(SimulatedWorld world)
             foreach (KvLease lease in world.Invariants.Model.Reference!.View.Table<LeasesView>().All)
             {
                 long ageMs = world.Events.NowMs - sentMs[lease.Id];
-                SimAssert.That(ageMs <= MaxLifeMs, $"nobody renews lease {lease.Id} of {TtlMs} ms, but slow disks keep it alive for {ageMs} ms");
+                SimAssert.That(
+                    ageMs <= MaxLifeMs,
+                    $"nobody renews lease {lease.Id} of {TtlMs} ms, but slow disks keep it alive for {ageMs} ms"
+                );
                 world.Coverage.Hit("lease abandoned on slow disks");
             }
         }

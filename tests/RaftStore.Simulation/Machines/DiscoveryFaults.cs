@@ -3,26 +3,37 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The faults injected while machines bootstrap a cluster by DNS discovery. The seed selects these faults as it selects a <see cref="FaultProfile"/>,
-/// but with a separate random stream.</summary>
+/// <summary>
+/// The faults injected while machines bootstrap a cluster by DNS discovery. The seed selects these faults as it selects
+/// a <see cref="FaultProfile"/>, but with a separate random stream.
+/// </summary>
 public sealed record DiscoveryFaults
 {
     /// <summary>On average, one in this many runs bootstraps by discovery.</summary>
     private const int OneIn = 3;
 
-    /// <summary>The number of machines in addition to the initial members. Any machine may become an initial member, and the remaining machines join.</summary>
+    /// <summary>
+    /// The number of machines in addition to the initial members. Any machine may become an initial member, and the
+    /// remaining machines join.
+    /// </summary>
     public int Spares { get; init; }
 
-    /// <summary>The maximum delay between the start of the first machine and the start of any other machine, in milliseconds.</summary>
+    /// <summary>
+    /// The maximum delay between the start of the first machine and the start of any other machine, in milliseconds.
+    /// </summary>
     public int MaxStartLateMs { get; init; }
 
     /// <summary>How many addresses in a thousand are missing from a DNS response.</summary>
     public int NameMissingPerMille { get; init; }
 
-    /// <summary>How many DNS responses in a thousand contain a stale address, where either nothing or another program listens.</summary>
+    /// <summary>
+    /// How many DNS responses in a thousand contain a stale address, where either nothing or another program listens.
+    /// </summary>
     public int NameStalePerMille { get; init; }
 
-    /// <summary>Whether DNS is split in two: each machine gets only the addresses of its own half of the machines.</summary>
+    /// <summary>
+    /// Whether DNS is split in two: each machine gets only the addresses of its own half of the machines.
+    /// </summary>
     public bool NameShowsHalves { get; init; }
 
     /// <summary>How many DNS queries in a thousand fail.</summary>
@@ -31,8 +42,10 @@ public sealed record DiscoveryFaults
     /// <summary>The maximum delay of a DNS response, in milliseconds.</summary>
     public int MaxNameLateMs { get; init; }
 
-    /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. The simulator also injects extra network cuts, crashes and disk
-    /// losses at moments when a machine is bootstrapping.</summary>
+    /// <summary>
+    /// Mean time between network cuts between machines, in milliseconds; 0 for none. The simulator also injects extra
+    /// network cuts, crashes and disk losses at moments when a machine is bootstrapping.
+    /// </summary>
     public int CutEveryMs { get; init; }
 
     /// <summary>Mean time between crashes of machines without a cluster, in milliseconds; 0 for none.</summary>
@@ -41,7 +54,9 @@ public sealed record DiscoveryFaults
     /// <summary>Mean time between disk losses of machines without a cluster, in milliseconds; 0 for none.</summary>
     public int WipeEveryMs { get; init; }
 
-    /// <summary>The maximum duration of the discovery faults, in milliseconds. A cluster must form once the faults have ended.</summary>
+    /// <summary>
+    /// The maximum duration of the discovery faults, in milliseconds. A cluster must form once the faults have ended.
+    /// </summary>
     public required int FaultyMs { get; init; }
 
     /// <summary>Draws the faults for a seed; null if the run uses a static list of initial members.</summary>
@@ -72,5 +87,6 @@ public sealed record DiscoveryFaults
         return mayChange ? faults : faults with { Spares = 0, WipeEveryMs = 0 };
     }
 
-    private static int Sometimes(RandomStream random, int least, int most) => random.OneIn(2) ? 0 : (int)random.Between(least, most);
+    private static int Sometimes(RandomStream random, int least, int most) =>
+        random.OneIn(2) ? 0 : (int)random.Between(least, most);
 }

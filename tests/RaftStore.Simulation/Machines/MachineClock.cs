@@ -2,7 +2,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The clocks and timers of one process. Its timers stand still while the process is paused, and never fire after it has ended.</summary>
+/// <summary>
+/// The clocks and timers of one process. Its timers stand still while the process is paused, and never fire after it
+/// has ended.
+/// </summary>
 internal sealed class MachineClock(SimulatedMachine machine) : VirtualTimeProvider
 {
     private readonly int _incarnation = machine.Incarnation;

@@ -2,8 +2,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>A machine's background workers: the log writer, the snapshot worker, and the log reader for lagging followers. Simulation events decide when each
-/// worker accesses the disk.</summary>
+/// <summary>
+/// A machine's background workers: the log writer, the snapshot worker, and the log reader for lagging followers.
+/// Simulation events decide when each worker accesses the disk.
+/// </summary>
 internal sealed class MachineWorkers
 {
     private const long MaxStallUs = 3_000_000;
@@ -46,7 +48,10 @@ internal sealed class MachineWorkers
             bool stalls = _diskTimes.PerMille(_world.Profile.DiskStallPerMille) && !_world.IsHealed;
             _world.Coverage.Hit("disk stalled", stalls ? 1 : 0);
             long delayUs = stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000);
-            _machine.Schedule(Math.Max(delayUs + _machine.DiskDelayUs, _machine.DiskHangsUntilUs - _world.Events.NowUs), _runLog);
+            _machine.Schedule(
+                Math.Max(delayUs + _machine.DiskDelayUs, _machine.DiskHangsUntilUs - _world.Events.NowUs),
+                _runLog
+            );
         }
 
         if (Log!.Files!.Loss is not null)

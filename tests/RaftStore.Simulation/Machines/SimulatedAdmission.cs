@@ -5,7 +5,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>Runs the product's fair queuing in one process, and checks its invariants. The limits are so low that a few clients overload it.</summary>
+/// <summary>
+/// Runs the product's fair queuing in one process, and checks its invariants. The limits are so low that a few clients
+/// overload it.
+/// </summary>
 internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
 {
     private const int MaxWaiting = 4;
@@ -23,7 +26,9 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
         _world = world;
         _machine = machine;
         int minSeats = world.Profile.MinSeats;
-        AdaptiveLimit limit = new(minSeats, 4 * minSeats, TimeSpan.FromMilliseconds(5), () => machine.Replica!.Counters.ApplyTimeUs);
+        AdaptiveLimit limit = new(minSeats, 4 * minSeats, TimeSpan.FromMilliseconds(5), () =>
+            machine.Replica!.Counters.ApplyTimeUs
+        );
         Supervisor supervisor = new(this, Fail, (_, failure) => Fail(failure));
         _level = new PriorityLevel("requests", limit, supervisor) { MaxWaiting = MaxWaiting, Resume = Resume };
     }
@@ -35,7 +40,9 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
     public void Dispose() => _level.Dispose();
 
     /// <summary>Starts a request at once if a seat is free, and queues it otherwise.</summary>
-    /// <param name="resume">Receives the request's permit, or null if the request is rejected. Not called if the process ends first.</param>
+    /// <param name="resume">
+    /// Receives the request's permit, or null if the request is rejected. Not called if the process ends first.
+    /// </param>
     public void Admit(RequestFlowId flow, long cost, long maxWaitMs, Action<ConcurrencyPermit?> resume)
     {
         if (_level.TryTake(cost, out ConcurrencyPermit permit))
@@ -68,23 +75,39 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
     private void Resume(QueuedRequest request)
     {
         string client = request.Flow.Client;
-        _world.Coverage.Hit("queued request overtook an older one", request.GetResult() && _waiting.IndexOf(request) > 0 ? 1 : 0);
-        SimAssert.That(_waiting.Remove(request, out long deadlineMs), $"{_machine.Id} resumes a request of {client} twice");
+        _world.Coverage.Hit(
+            "queued request overtook an older one",
+            request.GetResult() && _waiting.IndexOf(request) > 0 ? 1 : 0
+        );
+        SimAssert.That(
+            _waiting.Remove(request, out long deadlineMs),
+            $"{_machine.Id} resumes a request of {client} twice"
+        );
         switch (request.Rejection)
         {
             case QueueRejection.None:
-                SimAssert.That(_machine.NowMs < deadlineMs, $"{_machine.Id} starts a request of {client} after its maximum wait");
-                _world.Coverage.Hit(request.Seats.IsReserve ? "queued request took a reserve seat" : "queued request started");
+                SimAssert.That(
+                    _machine.NowMs < deadlineMs,
+                    $"{_machine.Id} starts a request of {client} after its maximum wait"
+                );
+                _world.Coverage.Hit(
+                    request.Seats.IsReserve ? "queued request took a reserve seat" : "queued request started"
+                );
                 _usedSeats += request.Cost;
                 break;
             case QueueRejection.QueueFull:
                 bool isModest = request.Cost == 1 && _waiting.Keys.All(other => other.Flow.Client != client);
-                SimAssert.That(!isModest || _waiting.Keys.CountBy(other => other.Flow.Client).All(other => other.Value == 1),
-                    $"{_machine.Id} rejects the only request of {client}, although another client has several in the queue");
+                SimAssert.That(
+                    !isModest || _waiting.Keys.CountBy(other => other.Flow.Client).All(other => other.Value == 1),
+                    $"{_machine.Id} rejects the only request of {client}, although another client has several in the queue"
+                );
                 _world.Coverage.Hit("request rejected by a full queue");
                 break;
             default:
-                SimAssert.That(_machine.NowMs >= deadlineMs, $"{_machine.Id} rejects a request of {client} before its maximum wait");
+                SimAssert.That(
+                    _machine.NowMs >= deadlineMs,
+                    $"{_machine.Id} rejects a request of {client} before its maximum wait"
+                );
                 _world.Coverage.Hit("request timed out in the queue");
                 break;
         }
@@ -95,9 +118,14 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
     private void CheckLoad()
     {
         PriorityLevelStats load = _level.Load;
-        SimAssert.That(load.UsedSeats == _usedSeats && load.Waiting == _waiting.Count && load.Waiting <= MaxWaiting,
-            $"{_machine.Id} reports {load}, but {_usedSeats} seats are in use and {_waiting.Count} requests wait");
-        SimAssert.That(load.Waiting == 0 || load.UsedSeats >= load.Seats, $"requests wait on {_machine.Id} although a seat is free: {load}");
+        SimAssert.That(
+            load.UsedSeats == _usedSeats && load.Waiting == _waiting.Count && load.Waiting <= MaxWaiting,
+            $"{_machine.Id} reports {load}, but {_usedSeats} seats are in use and {_waiting.Count} requests wait"
+        );
+        SimAssert.That(
+            load.Waiting == 0 || load.UsedSeats >= load.Seats,
+            $"requests wait on {_machine.Id} although a seat is free: {load}"
+        );
         _world.Coverage.Hit("concurrency limit grew", load.Seats > _world.Profile.MinSeats ? 1 : 0);
     }
 }

@@ -21,7 +21,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The product's services in one simulated process. Only the hash function for passwords and the way to issuers are replaced.</summary>
+/// <summary>
+/// The product's services in one simulated process. Only the hash function for passwords and the way to issuers are
+/// replaced.
+/// </summary>
 internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
 {
     private readonly SimulatedWorld _world;
@@ -31,9 +34,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
     private StartedNode? _started;
 
     public SimulatedHost(SimulatedWorld world, SimulatedMachine machine)
-        : this(world, machine, DrawSettings(world, machine), new MachineClock(machine))
-    {
-    }
+        : this(world, machine, DrawSettings(world, machine), new MachineClock(machine)) { }
 
     private SimulatedHost(SimulatedWorld world, SimulatedMachine machine, ServerSettings settings, MachineClock clock)
         : base(settings, clock)
@@ -47,10 +48,14 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         _scheduler = new VirtualScheduler(clock, _random);
         Passwords = new PasswordHashing(NullLogger<PasswordHashing>.Instance, clock, new CheapHasher(machine));
 
-        // Leave the clients only what a full store would, or even less, so that a few megabytes of traffic exhaust their memory.
+        // Leave the clients only what a full store would, or even less, so that a few megabytes of traffic exhaust
+        // their memory.
         Budget.ReportStore(Budget.MaxStoreBytes, Kv.HardLimits.MaxValueBytes);
         Budget.Streams.Resize(Budget.Streams.CapacityBytes / 3);
-        Budget.Responses.Resize(Budget.Responses.CapacityBytes / _random.Between(1, 4), Budget.Responses.MaxPermitBytes);
+        Budget.Responses.Resize(
+            Budget.Responses.CapacityBytes / _random.Between(1, 4),
+            Budget.Responses.MaxPermitBytes
+        );
         Budget.SharedPool.CapacityBytes = Budget.Responses.CapacityBytes / 2;
         Limits = new ClientLimits(settings, clock);
         Permissions = new Authorizer(this);
@@ -103,8 +108,13 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
 
     public AuthService Accounts { get; }
 
-    /// <summary>True if this learner or read replica has not yet applied the entry that added it. Its state may lack the cluster's users.</summary>
-    public bool IsNewMember => _started is { Identity: var identity, Replica.Status.AppliedConfiguration: var applied } && !applied.IsVoter(identity.Node)
+    /// <summary>
+    /// True if this learner or read replica has not yet applied the entry that added it. Its state may lack the
+    /// cluster's users.
+    /// </summary>
+    public bool IsNewMember =>
+        _started is { Identity: var identity, Replica.Status.AppliedConfiguration: var applied }
+        && !applied.IsVoter(identity.Node)
         && (ReferenceEquals(applied, identity.InitialMembers) || applied.NextId <= identity.Node);
 
     /// <summary>The open streams of watches.</summary>
@@ -121,14 +131,15 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
     protected override StartedNode? Started => _started;
 
     /// <summary>Gives a replica this process's timers, time of day and memory limits.</summary>
-    public NodeOptions Adapt(NodeOptions options) => options with
-    {
-        Time = Time,
-        TimeOfDayOffsetMs = Clock.TimeOfDayOffsetMs,
-        MemoryQuotaBytes = Budget.QuotaBytes,
-        MaxStoreBytes = Budget.MaxStoreBytes,
-        MaxInputBytes = Budget.QueuedBytes,
-    };
+    public NodeOptions Adapt(NodeOptions options) =>
+        options with
+        {
+            Time = Time,
+            TimeOfDayOffsetMs = Clock.TimeOfDayOffsetMs,
+            MemoryQuotaBytes = Budget.QuotaBytes,
+            MaxStoreBytes = Budget.MaxStoreBytes,
+            MaxInputBytes = Budget.QueuedBytes,
+        };
 
     /// <summary>Called when the process has loaded its data.</summary>
     public void OnStarted(NodeIdentity identity, Replica replica)
@@ -154,10 +165,13 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
 
     // The caller may catch every exception, so this one has to leave through an event.
     public override void Fail(Exception exception) =>
-        _world.Events.After(0, () => throw new SimulationFailureException($"{Id} stops after a fatal error: {exception.Message}", exception));
+        _world.Events.After(0, () =>
+            throw new SimulationFailureException($"{Id} stops after a fatal error: {exception.Message}", exception)
+        );
 
     /// <summary>Only <see cref="Deployment.NodeProcess"/> has a peer port.</summary>
-    public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) => Task.FromResult(new PeerProbeResult(null, "nobody responds"));
+    public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
+        Task.FromResult(new PeerProbeResult(null, "nobody responds"));
 
     public override void FillRandom(Span<byte> bytes)
     {
@@ -182,7 +196,9 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
     {
         if (failure is not InjectedFailureException && !Ended.IsCancellationRequested)
         {
-            _world.Events.After(0, () => throw new SimulationFailureException($"the job '{job.Name}' fails on {Id}: {failure.Message}", failure));
+            _world.Events.After(0, () =>
+                throw new SimulationFailureException($"the job '{job.Name}' fails on {Id}: {failure.Message}", failure)
+            );
         }
     }
 
@@ -203,10 +219,19 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
 
         public string HashPassword(string user, string password) => $"hash of {password}";
 
-        public PasswordVerificationResult VerifyHashedPassword(string user, string hashedPassword, string providedPassword)
+        public PasswordVerificationResult VerifyHashedPassword(
+            string user,
+            string hashedPassword,
+            string providedPassword
+        )
         {
-            SimAssert.That(_verified.Add((hashedPassword, providedPassword)), $"{machine.Id} hashes the password '{providedPassword}' again");
-            return hashedPassword == HashPassword(user, providedPassword) ? PasswordVerificationResult.Success : PasswordVerificationResult.Failed;
+            SimAssert.That(
+                _verified.Add((hashedPassword, providedPassword)),
+                $"{machine.Id} hashes the password '{providedPassword}' again"
+            );
+            return hashedPassword == HashPassword(user, providedPassword)
+                ? PasswordVerificationResult.Success
+                : PasswordVerificationResult.Failed;
         }
     }
 }

@@ -6,8 +6,11 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>A machine with a disk, a clock and a process. The process runs the product's own event loop and all layers below it. Simulation events decide when
-/// the event loop runs, when the log writer accesses the disk, and whether the write succeeds.</summary>
+/// <summary>
+/// A machine with a disk, a clock and a process. The process runs the product's own event loop and all layers below it.
+/// Simulation events decide when the event loop runs, when the log writer accesses the disk, and whether the write
+/// succeeds.
+/// </summary>
 internal sealed class SimulatedMachine : IPeerTransport
 {
     public const string DataPath = "/data";
@@ -17,7 +20,9 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     private const long MaxLoopDelayUs = 150;
 
-    /// <summary>The longest stall of an event loop: 20 ms to sync the log, 5 ms to apply entries, and 5 ms to complete requests.</summary>
+    /// <summary>
+    /// The longest stall of an event loop: 20 ms to sync the log, 5 ms to apply entries, and 5 ms to complete requests.
+    /// </summary>
     private const long MaxLoopStallUs = 30_000;
 
     private const long TickUs = 10_000;
@@ -74,10 +79,14 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The program around the replica, if the machine finds its peers by address; otherwise null.</summary>
     public DeployedNode? Deployed { get; set; }
 
-    /// <summary>The machine's key in the network. Where machines are cloned, a member id would not tell them apart.</summary>
+    /// <summary>
+    /// The machine's key in the network. Where machines are cloned, a member id would not tell them apart.
+    /// </summary>
     public NodeId LinkId => Deployed is null ? Id : new NodeId((uint)Number);
 
-    /// <summary>True once the machine's disk is lost. A machine that has lost its disk never returns under the same member id.</summary>
+    /// <summary>
+    /// True once the machine's disk is lost. A machine that has lost its disk never returns under the same member id.
+    /// </summary>
     public bool IsWiped { get; private set; }
 
     /// <summary>True once the machine has learned that it was removed. It never starts again.</summary>
@@ -89,7 +98,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>True once the machine's disk was damaged. A node with a damaged disk may refuse to start.</summary>
     public bool IsDamaged { get; set; }
 
-    /// <summary>True from the moment that files vanish under the process until they are back, or the process ends.</summary>
+    /// <summary>
+    /// True from the moment that files vanish under the process until they are back, or the process ends.
+    /// </summary>
     public bool HasLostFiles { get; set; }
 
     /// <summary>True if the machine is running or may be started.</summary>
@@ -140,7 +151,10 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The world's time at which the last pause ended, in milliseconds; -1 if there was none.</summary>
     public long ResumedMs { get; private set; } = -1;
 
-    /// <summary>A counter that increases whenever the process starts or ends. Events that an earlier process scheduled are skipped.</summary>
+    /// <summary>
+    /// A counter that increases whenever the process starts or ends. Events that an earlier process scheduled are
+    /// skipped.
+    /// </summary>
     public int Incarnation { get; private set; }
 
     /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
@@ -171,7 +185,9 @@ internal sealed class SimulatedMachine : IPeerTransport
         Id = identity.Node;
     }
 
-    /// <summary>Records that the machine was assigned the given member id, but lost its disk before it could start as a member.</summary>
+    /// <summary>
+    /// Records that the machine was assigned the given member id, but lost its disk before it could start as a member.
+    /// </summary>
     public void MarkLost(NodeId id)
     {
         Id = id;
@@ -204,7 +220,9 @@ internal sealed class SimulatedMachine : IPeerTransport
         Incarnation++;
         if (_world.Disks.Start(this, Boot))
         {
-            _world.Trace.Print($"{Id} starts: term {Replica!.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}");
+            _world.Trace.Print(
+                $"{Id} starts: term {Replica!.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}"
+            );
             _world.OnStarted(this);
             _world.Coverage.Hit("clock ran fast or slow", _clockPercent == 100 ? 0 : 1);
             _world.Network.Restarted(LinkId);
@@ -252,7 +270,9 @@ internal sealed class SimulatedMachine : IPeerTransport
         }
     }
 
-    /// <summary>Called when the machine has stopped after its removal from the cluster. It never starts again.</summary>
+    /// <summary>
+    /// Called when the machine has stopped after its removal from the cluster. It never starts again.
+    /// </summary>
     public void Leave()
     {
         HasLeft = true;
@@ -300,20 +320,26 @@ internal sealed class SimulatedMachine : IPeerTransport
         Disk.CapacityBytes = long.MaxValue;
         if (IsUp && Disk.HasGivenUp)
         {
-            // A paused process may not have noticed the failed file system yet. It would exit at its next write, and then stay down.
+            // A paused process may not have noticed the failed file system yet. It would exit at its next write, and
+            // then stay down.
             Kill("its file system has to be mounted again");
         }
 
         Start();
     }
 
-    /// <summary>Called when a frame arrives. In production a refused frame would close the peer's connection; here the frame is just lost.</summary>
+    /// <summary>
+    /// Called when a frame arrives. In production a refused frame would close the peer's connection; here the frame is
+    /// just lost.
+    /// </summary>
     public void Receive(NodeId from, PeerChannel channel, byte[] frame)
     {
         string? error = Replica!.Receive(from, channel, frame);
         if (error is not null)
         {
-            throw new SimulationFailureException($"machine {Id} refuses a frame of {from}, which arrived unchanged: {error}");
+            throw new SimulationFailureException(
+                $"machine {Id} refuses a frame of {from}, which arrived unchanged: {error}"
+            );
         }
 
         ScheduleLoopSoon();
@@ -339,11 +365,17 @@ internal sealed class SimulatedMachine : IPeerTransport
         Schedule(Math.Max(delayUs, ApplyDelay.LeftUs), _runLoop);
     }
 
-    /// <summary>Schedules a loop iteration after a delay that simulates the thread waking up or finishing other work.</summary>
+    /// <summary>
+    /// Schedules a loop iteration after a delay that simulates the thread waking up or finishing other work.
+    /// </summary>
     public void ScheduleLoopSoon()
     {
         long delayUs = _random.Between(1, MaxLoopDelayUs);
-        ScheduleLoop(!_isLoopScheduled && _loopTimes.PerMille(_world.Profile.LoopStallPerMille) ? _loopTimes.Between(delayUs, MaxLoopStallUs) : delayUs);
+        ScheduleLoop(
+            !_isLoopScheduled && _loopTimes.PerMille(_world.Profile.LoopStallPerMille)
+                ? _loopTimes.Between(delayUs, MaxLoopStallUs)
+                : delayUs
+        );
     }
 
     private void Boot()
@@ -355,12 +387,17 @@ internal sealed class SimulatedMachine : IPeerTransport
             throw new DataDirectoryException(DataPath, -1, "the last process ended while its files were missing");
         }
 
-        NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
+        NodeIdentity identity = _directory.Identity
+            ?? throw new SimulationFailureException($"machine {Id} lost its identity");
 
         // The log must hold the largest batch, and hostile clients write much more at once.
         int scale = _world.Profile.Services is null ? 1 : 8;
-        WalOptions wal =
-            new() { SegmentBytes = scale * Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
+        WalOptions wal = new()
+        {
+            SegmentBytes = scale * Wal.SegmentBytes,
+            MaxRecycledSegments = Wal.MaxRecycledSegments,
+            MaxRetainedBytes = _world.Profile.KeptLogBytes,
+        };
         RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => ApplyDelay.NowUs);
         _wal = recovered.Log;
         _world.Invariants.Recovered(Id, recovered);
@@ -386,13 +423,15 @@ internal sealed class SimulatedMachine : IPeerTransport
         };
         Host = _world.Profile.Services is null ? null : new SimulatedHost(_world, this);
         options = Host?.Adapt(options) ?? options;
-        Replica = Deployed?.Process!.CreateReplica(options, recovered.Start) ?? new Replica(options, recovered.Start, this);
+        Replica = Deployed?.Process!.CreateReplica(options, recovered.Start)
+            ?? new Replica(options, recovered.Start, this);
         Host?.OnStarted(identity, Replica);
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;
     }
 
     // A machine keeps its priority across restarts.
-    private int DrawPriority() => _world.Profile.HasPriorities ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
+    private int DrawPriority() =>
+        _world.Profile.HasPriorities ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
 
     private void End()
     {
@@ -459,8 +498,10 @@ internal sealed class SimulatedMachine : IPeerTransport
         }
     }
 
-    /// <summary>Schedules an action, which is skipped if the current process ends first. If the process is paused, the action waits until the process
-    /// resumes.</summary>
+    /// <summary>
+    /// Schedules an action, which is skipped if the current process ends first. If the process is paused, the action
+    /// waits until the process resumes.
+    /// </summary>
     public void Schedule(long delayUs, Action happen)
     {
         int incarnation = Incarnation;

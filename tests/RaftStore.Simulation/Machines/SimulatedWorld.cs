@@ -15,8 +15,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The machines of a run, their network, their faults, and the loop that advances virtual time. A scenario adds clients and invariants through the
-/// events.</summary>
+/// <summary>
+/// The machines of a run, their network, their faults, and the loop that advances virtual time. A scenario adds clients
+/// and invariants through the events.
+/// </summary>
 internal sealed class SimulatedWorld
 {
     /// <summary>No member has an id at or above this value.</summary>
@@ -90,7 +92,9 @@ internal sealed class SimulatedWorld
     /// <summary>The true time of day.</summary>
     public DateTimeOffset TimeOfDay => DateTimeOffset.UnixEpoch.AddYears(50).AddMilliseconds(Events.NowMs);
 
-    /// <summary>The invariants of Raft and of the store. They apply to every cluster that <see cref="FormCluster"/> has formed.</summary>
+    /// <summary>
+    /// The invariants of Raft and of the store. They apply to every cluster that <see cref="FormCluster"/> has formed.
+    /// </summary>
     public ClusterInvariants Invariants { get; }
 
     public MembershipWorkload Membership { get; }
@@ -99,7 +103,10 @@ internal sealed class SimulatedWorld
 
     public KeyOperator Encryption { get; }
 
-    /// <summary>Responds to a node's request to an issuer, or throws <see cref="IssuerException"/>; null in a world without issuers.</summary>
+    /// <summary>
+    /// Responds to a node's request to an issuer, or throws <see cref="IssuerException"/>; null in a world without
+    /// issuers.
+    /// </summary>
     public Func<IssuerRequest, byte[]>? Issuers { get; set; }
 
     /// <summary>How the clients' requests ended.</summary>
@@ -131,7 +138,9 @@ internal sealed class SimulatedWorld
 
     /// <summary>The established leader of the highest term; null if there is none.</summary>
     public SimulatedMachine? Leader =>
-        _machines.Where(machine => machine.Replica?.Core.IsEstablishedLeader == true).MaxBy(machine => machine.Replica!.Core.Term);
+        _machines
+            .Where(machine => machine.Replica?.Core.IsEstablishedLeader == true)
+            .MaxBy(machine => machine.Replica!.Core.Term);
 
     public static string NameOf(int number) => $"n{number}";
 
@@ -160,7 +169,10 @@ internal sealed class SimulatedWorld
     /// <summary>Cuts some machines off from all others for a while.</summary>
     public void CutOff(IReadOnlyList<SimulatedMachine> inside, long durationUs)
     {
-        Partition partition = Partition.Between([.. inside.Select(machine => machine.LinkId)], [.. _machines.Except(inside).Select(machine => machine.LinkId)]);
+        Partition partition = Partition.Between(
+            [.. inside.Select(machine => machine.LinkId)],
+            [.. _machines.Except(inside).Select(machine => machine.LinkId)]
+        );
         Network.Raise(partition);
         Events.After(durationUs, () => Network.Clear(partition));
     }
@@ -199,7 +211,10 @@ internal sealed class SimulatedWorld
         machine.Start();
     }
 
-    /// <summary>Records that an initial member lost its disk before it could start as a member. The lost member's id is never assigned again.</summary>
+    /// <summary>
+    /// Records that an initial member lost its disk before it could start as a member. The lost member's id is never
+    /// assigned again.
+    /// </summary>
     public void LoseInitialMember(SimulatedMachine machine, NodeId id)
     {
         machine.MarkLost(id);
@@ -231,12 +246,12 @@ internal sealed class SimulatedWorld
 
     /// <summary>Schedules an action, which is skipped if the world is healed by then.</summary>
     public void Later(long delayUs, Action action) => Events.After(delayUs, () =>
-    {
-        if (!IsHealed)
         {
-            action();
-        }
-    });
+            if (!IsHealed)
+            {
+                action();
+            }
+        });
 
     /// <summary>Repeats an action at random times, until the world is healed.</summary>
     /// <param name="name">Names the stream of random times.</param>
@@ -250,10 +265,10 @@ internal sealed class SimulatedWorld
         }
 
         void ScheduleNext() => Later(random.Between(1, 2000L * meanMs), () =>
-        {
-            action();
-            ScheduleNext();
-        });
+            {
+                action();
+                ScheduleNext();
+            });
     }
 
     /// <summary>Starts the initial members, from a static list or by discovery.</summary>
@@ -267,10 +282,16 @@ internal sealed class SimulatedWorld
             return;
         }
 
-        Found(InitialCluster.Create(Enumerable.Range(1, Profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
+        Found(
+            InitialCluster.Create(Enumerable.Range(1, Profile.Machines).Select(i => (NameOf(i), AddressOf(i)))),
+            new ClusterId(Seed | 1)
+        );
         foreach (Member member in InitialMembers.Voters)
         {
-            Admit(AddMachine(member.Name), new NodeIdentity(Cluster, member.Id, member.Name, BootstrapPhase.Formed, InitialMembers));
+            Admit(
+                AddMachine(member.Name),
+                new NodeIdentity(Cluster, member.Id, member.Name, BootstrapPhase.Formed, InitialMembers)
+            );
         }
     }
 
@@ -299,13 +320,19 @@ internal sealed class SimulatedWorld
         }
     }
 
-    /// <summary>Runs until all machines have the same state and nothing is pending. That must take less than a minute.</summary>
-    /// <param name="findPending">Says what is still pending; empty if nothing is. By default, this is <see cref="Convergence.FindPending"/>.</param>
+    /// <summary>
+    /// Runs until all machines have the same state and nothing is pending. That must take less than a minute.
+    /// </summary>
+    /// <param name="findPending">
+    /// Says what is still pending; empty if nothing is. By default, this is <see cref="Convergence.FindPending"/>.
+    /// </param>
     public void Settle(Func<string>? findPending = null)
     {
         findPending ??= () => Convergence.FindPending(this);
-        SimAssert.That(Within(MaxSettlingMs, () => findPending().Length == 0),
-            $"the cluster has not settled within a minute without faults: {findPending()}; {string.Join("; ", _machines.Select(Convergence.Describe))}");
+        SimAssert.That(
+            Within(MaxSettlingMs, () => findPending().Length == 0),
+            $"the cluster has not settled within a minute without faults: {findPending()}; {string.Join("; ", _machines.Select(Convergence.Describe))}"
+        );
     }
 
     public void OnStarted(SimulatedMachine machine)
@@ -356,5 +383,6 @@ internal sealed class SimulatedWorld
         }
     }
 
-    private void Register(NodeId id, SimulatedMachine machine) => SimAssert.That(_byId.TryAdd(id, machine), $"two machines were given the id {id}");
+    private void Register(NodeId id, SimulatedMachine machine) =>
+        SimAssert.That(_byId.TryAdd(id, machine), $"two machines were given the id {id}");
 }

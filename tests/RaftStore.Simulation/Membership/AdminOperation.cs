@@ -9,7 +9,12 @@ internal sealed class AdminOperation
     private readonly ValueTask<AdminOutcome> _task;
     private readonly Action<AdminOutcome> _ended;
 
-    private AdminOperation(SimulatedMachine machine, bool changesVoters, ValueTask<AdminOutcome> task, Action<AdminOutcome> ended)
+    private AdminOperation(
+        SimulatedMachine machine,
+        bool changesVoters,
+        ValueTask<AdminOutcome> task,
+        Action<AdminOutcome> ended
+    )
     {
         _machine = machine;
         ChangesVoters = changesVoters;
@@ -22,12 +27,32 @@ internal sealed class AdminOperation
     public bool ChangesVoters { get; }
 
     /// <summary>Asks a running node to change the membership.</summary>
-    public static AdminOperation Change(SimulatedMachine machine, MembershipChange change, long timeoutMs, Action<AdminOutcome> ended)
-        => new(machine, change is MemberRemoval or LearnerPromotion, machine.Replica!.ChangeMembershipAsync(change, machine.NowMs + timeoutMs), ended);
+    public static AdminOperation Change(
+        SimulatedMachine machine,
+        MembershipChange change,
+        long timeoutMs,
+        Action<AdminOutcome> ended
+    ) =>
+        new(
+            machine,
+            change is MemberRemoval or LearnerPromotion,
+            machine.Replica!.ChangeMembershipAsync(change, machine.NowMs + timeoutMs),
+            ended
+        );
 
     /// <summary>Asks a running node to transfer leadership.</summary>
-    public static AdminOperation Transfer(SimulatedMachine machine, NodeId target, long timeoutMs, Action<AdminOutcome> ended)
-        => new(machine, changesVoters: false, machine.Replica!.TransferLeadershipAsync(target, machine.NowMs + timeoutMs), ended);
+    public static AdminOperation Transfer(
+        SimulatedMachine machine,
+        NodeId target,
+        long timeoutMs,
+        Action<AdminOutcome> ended
+    ) =>
+        new(
+            machine,
+            changesVoters: false,
+            machine.Replica!.TransferLeadershipAsync(target, machine.NowMs + timeoutMs),
+            ended
+        );
 
     /// <summary>Checks whether the given machine has responded to this operation.</summary>
     /// <returns>True if the operation has completed and its caller has been notified.</returns>

@@ -5,18 +5,26 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Decides which machines may be lost permanently. The remaining machines must form a quorum of the active configuration, and of any configuration
-/// that may follow automatically. A joint configuration needs a quorum of both voter sets. Because a quorum always survives, a stuck cluster indicates a
-/// bug.</summary>
+/// <summary>
+/// Decides which machines may be lost permanently. The remaining machines must form a quorum of the active
+/// configuration, and of any configuration that may follow automatically. A joint configuration needs a quorum of both
+/// voter sets. Because a quorum always survives, a stuck cluster indicates a bug.
+/// </summary>
 internal sealed class FaultBudget(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
 {
     private readonly RandomStream _random = new RandomStream(world.Seed, "atlas");
 
-    /// <summary>True if the cluster can tolerate losing these machines in addition to the machines already lost.</summary>
+    /// <summary>
+    /// True if the cluster can tolerate losing these machines in addition to the machines already lost.
+    /// </summary>
     public bool CanLose(IReadOnlyCollection<SimulatedMachine> machines)
     {
         return PossibleVoters()
-            .All(voters => HasMajority(voters, id => world.Machine(id) is { MayRun: true, IsDamaged: false } machine && !machines.Contains(machine)));
+            .All(voters =>
+                HasMajority(voters, id =>
+                    world.Machine(id) is { MayRun: true, IsDamaged: false } machine && !machines.Contains(machine)
+                )
+            );
     }
 
     /// <summary>True if the cluster keeps a quorum of working voters after the given member is removed.</summary>
@@ -34,18 +42,24 @@ internal sealed class FaultBudget(SimulatedWorld world, MembershipWorkload membe
         return true;
     }
 
-    /// <summary>Randomly chooses the machines that stay broken after the faults end. Either every machine recovers, or as many machines stay down as the
-    /// cluster can tolerate, or the largest zone that it can lose stays down.</summary>
+    /// <summary>
+    /// Randomly chooses the machines that stay broken after the faults end. Either every machine recovers, or as many
+    /// machines stay down as the cluster can tolerate, or the largest zone that it can lose stays down.
+    /// </summary>
     public IReadOnlyList<SimulatedMachine> DrawPermanentFailures()
     {
         List<SimulatedMachine> broken = [];
-        SimulatedMachine[]? zone = world.Present.Where(machine => machine.Zone.Length > 0).GroupBy(machine => machine.Zone).Select(same => same.ToArray())
-            .Where(CanLose).MaxBy(machines => machines.Length);
+        SimulatedMachine[]? zone = world
+            .Present.Where(machine => machine.Zone.Length > 0)
+            .GroupBy(machine => machine.Zone)
+            .Select(same => same.ToArray())
+            .Where(CanLose)
+            .MaxBy(machines => machines.Length);
         bool mayQuarantine = world.Profile.Has(Fault.FalseHashes) || world.Profile.Has(Fault.CorruptState);
         if ((_random.OneIn(2) && zone is null) || membership.IsChangingVoters || mayQuarantine)
         {
-            // Let every machine recover. A pending membership change may need every machine to be running. A quarantined machine cannot take over from a broken
-            // leader.
+            // Let every machine recover. A pending membership change may need every machine to be running. A
+            // quarantined machine cannot take over from a broken leader.
             return broken;
         }
 
@@ -69,8 +83,10 @@ internal sealed class FaultBudget(SimulatedWorld world, MembershipWorkload membe
         return broken;
     }
 
-    /// <summary>The last committed configuration, and every newer configuration in a machine's log. The next leader will use one of the configurations that
-    /// this method returns.</summary>
+    /// <summary>
+    /// The last committed configuration, and every newer configuration in a machine's log. The next leader will use one
+    /// of the configurations that this method returns.
+    /// </summary>
     private IEnumerable<Configuration> PossibleConfigurations()
     {
         (long index, Configuration committed) = invariants.CommittedConfiguration;
@@ -84,8 +100,8 @@ internal sealed class FaultBudget(SimulatedWorld world, MembershipWorkload membe
         }
     }
 
-    // Assume that any learner may already have been promoted to a voter. A leader may automatically promote a learner before it notices that the learner is
-    // down.
+    // Assume that any learner may already have been promoted to a voter. A leader may automatically promote a learner
+    // before it notices that the learner is down.
     private IEnumerable<IReadOnlyCollection<NodeId>> PossibleVoters()
     {
         foreach (Configuration configuration in PossibleConfigurations())
@@ -114,5 +130,6 @@ internal sealed class FaultBudget(SimulatedWorld world, MembershipWorkload membe
         }
     }
 
-    private static bool HasMajority(IReadOnlyCollection<NodeId> voters, Func<NodeId, bool> isThere) => voters.Count(isThere) >= (voters.Count / 2) + 1;
+    private static bool HasMajority(IReadOnlyCollection<NodeId> voters, Func<NodeId, bool> isThere) =>
+        voters.Count(isThere) >= (voters.Count / 2) + 1;
 }

@@ -5,9 +5,16 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Proposes membership changes at the worst moments: before the leader has committed an entry in its term, and during another change. This class calls
-/// the Raft core directly, because the event loop would delay each change until it is safe.</summary>
-internal sealed class MembershipRaceInjector(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
+/// <summary>
+/// Proposes membership changes at the worst moments: before the leader has committed an entry in its term, and during
+/// another change. This class calls the Raft core directly, because the event loop would delay each change until it is
+/// safe.
+/// </summary>
+internal sealed class MembershipRaceInjector(
+    SimulatedWorld world,
+    MembershipWorkload membership,
+    ClusterInvariants invariants
+)
 {
     private const int AsksOneIn = 3;
 
@@ -16,7 +23,9 @@ internal sealed class MembershipRaceInjector(SimulatedWorld world, MembershipWor
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        bool isMoment = core.Role == RaftRole.Leader && (core.Log.TermAt(core.CommitIndex) != core.Term || core.ConfigurationIndex > core.CommitIndex);
+        bool isMoment =
+            core.Role == RaftRole.Leader
+            && (core.Log.TermAt(core.CommitIndex) != core.Term || core.ConfigurationIndex > core.CommitIndex);
         if (!isMoment || !_random.OneIn(AsksOneIn))
         {
             return;
@@ -24,8 +33,14 @@ internal sealed class MembershipRaceInjector(SimulatedWorld world, MembershipWor
 
         MembershipResult result = core.ChangeMembership(Draw(core.Configuration));
         world.Trace.Note((long)result.Status);
-        world.Coverage.Hit("change refused before the term's no-op", result.Status == MembershipStatus.TermNotCommitted ? 1 : 0);
-        world.Coverage.Hit("second change refused during another", result.Status == MembershipStatus.ChangePending ? 1 : 0);
+        world.Coverage.Hit(
+            "change refused before the term's no-op",
+            result.Status == MembershipStatus.TermNotCommitted ? 1 : 0
+        );
+        world.Coverage.Hit(
+            "second change refused during another",
+            result.Status == MembershipStatus.ChangePending ? 1 : 0
+        );
         invariants.AfterIteration(machine);
         machine.ScheduleLoop(0);
     }

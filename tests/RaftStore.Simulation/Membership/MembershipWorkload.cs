@@ -12,8 +12,11 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. This duration exceeds the longest network delay. This
-    /// duration also exceeds the longest time that a request can wait at a paused leader and still be handled.</summary>
+    /// <summary>
+    /// How long a request may still take effect after the operator's timeout, in microseconds. This duration exceeds
+    /// the longest network delay. This duration also exceeds the longest time that a request can wait at a paused
+    /// leader and still be handled.
+    /// </summary>
     private const long LingerUs = 3_000_000;
 
     private const int MaxReadReplicas = 3;
@@ -46,10 +49,13 @@ internal sealed class MembershipWorkload
     public FaultBudget Budget { get; }
 
     /// <summary>True while a request may still remove or add voters.</summary>
-    public bool IsChangingVoters => _world.Events.NowUs < _votersQuietFromUs || _operations.Any(operation => operation.ChangesVoters);
+    public bool IsChangingVoters =>
+        _world.Events.NowUs < _votersQuietFromUs || _operations.Any(operation => operation.ChangesVoters);
 
-    /// <summary>True if a disk was lost so recently that the leader may not have noticed yet. While this property is true, the simulator removes no
-    /// voters.</summary>
+    /// <summary>
+    /// True if a disk was lost so recently that the leader may not have noticed yet. While this property is true, the
+    /// simulator removes no voters.
+    /// </summary>
     public bool IsDiskLossRecent => _world.Events.NowUs < _wipedUs + LingerUs;
 
     /// <summary>True if nothing is pending.</summary>
@@ -93,12 +99,18 @@ internal sealed class MembershipWorkload
         Join(machine, autoPromote: true, NodeId.None);
     }
 
-    /// <summary>The endpoint for a machine's join requests. A machine that has found the cluster by discovery replaces nobody, and is promoted.</summary>
-    public SimulatedJoinEndpoint EndpointFor(SimulatedMachine machine)
-        => _joiners.GetValueOrDefault(machine) ?? (_joiners[machine] = new SimulatedJoinEndpoint(_world, this, _invariants, autoPromote: true, NodeId.None));
+    /// <summary>
+    /// The endpoint for a machine's join requests. A machine that has found the cluster by discovery replaces nobody,
+    /// and is promoted.
+    /// </summary>
+    public SimulatedJoinEndpoint EndpointFor(SimulatedMachine machine) =>
+        _joiners.GetValueOrDefault(machine)
+        ?? (_joiners[machine] = new SimulatedJoinEndpoint(_world, this, _invariants, autoPromote: true, NodeId.None));
 
-    /// <summary>Handles a member that has lost its disk. Removes the member if it is a learner. A lost voter remains a member until the next join request
-    /// replaces it.</summary>
+    /// <summary>
+    /// Handles a member that has lost its disk. Removes the member if it is a learner. A lost voter remains a member
+    /// until the next join request replaces it.
+    /// </summary>
     public void RemoveLostMember(NodeId member, bool isLearner)
     {
         if (isLearner && _world.DrawRunning(_random) is { } asked)
@@ -140,16 +152,16 @@ internal sealed class MembershipWorkload
 
     // Adds a read replica at a moment when some machine runs.
     private void ScheduleReadReplica(RandomStream random) => _world.Later(random.Between(1, 2_000_000), () =>
-    {
-        if (_world.DrawRunning(random) is not null)
         {
-            JoinAsReadReplica(_world.AddMachine());
-        }
-        else
-        {
-            ScheduleReadReplica(random);
-        }
-    });
+            if (_world.DrawRunning(random) is not null)
+            {
+                JoinAsReadReplica(_world.AddMachine());
+            }
+            else
+            {
+                ScheduleReadReplica(random);
+            }
+        });
 
     /// <summary>Destroys a disk, if the cluster can lose it.</summary>
     public void Wipe()
@@ -164,7 +176,9 @@ internal sealed class MembershipWorkload
         LoseDisk(victim);
     }
 
-    /// <summary>Simulates a disk loss. The machine restarts under the same name with an empty disk, and joins again.</summary>
+    /// <summary>
+    /// Simulates a disk loss. The machine restarts under the same name with an empty disk, and joins again.
+    /// </summary>
     public void LoseDisk(SimulatedMachine victim)
     {
         NoteDiskLoss();
@@ -175,7 +189,8 @@ internal sealed class MembershipWorkload
     /// <summary>Records that a disk is lost or may be lost, so that no voters are removed for a while.</summary>
     public void NoteDiskLoss() => _wipedUs = _world.Events.NowUs;
 
-    // Restarts the machine under its old name. A former initial member first tries to bootstrap again, and only then rejoins with --join.
+    // Restarts the machine under its old name. A former initial member first tries to bootstrap again, and only then
+    // rejoins with --join.
     private void Return(SimulatedMachine lost)
     {
         if (_world.InitialMembers.FindByName(lost.Name) is not null)
@@ -187,8 +202,8 @@ internal sealed class MembershipWorkload
         Join(machine, autoPromote: true, NodeId.None);
     }
 
-    // Checks that a node with an empty disk stops when it meets an initial member of a bootstrapped cluster. The check runs the product's bootstrap protocol
-    // without a network.
+    // Checks that a node with an empty disk stops when it meets an initial member of a bootstrapped cluster. The check
+    // runs the product's bootstrap protocol without a network.
     private void BootstrapAgain(string name)
     {
         BootstrapProtocol empty = new(name, _world.InitialMembers, identity: null, _random.NextBits);
@@ -207,8 +222,10 @@ internal sealed class MembershipWorkload
             }
 
             BootstrapAction action = empty.Next().Action;
-            SimAssert.That(action == BootstrapAction.Stop,
-                $"{name} has lost its disk, meets {other.Name} of a formed cluster, and chooses {action}");
+            SimAssert.That(
+                action == BootstrapAction.Stop,
+                $"{name} has lost its disk, meets {other.Name} of a formed cluster, and chooses {action}"
+            );
             _world.Coverage.Hit("wiped initial member refused");
         }
     }

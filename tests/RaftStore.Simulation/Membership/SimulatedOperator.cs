@@ -7,7 +7,12 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Membership;
 
 /// <summary>An operator who runs one admin operation at a time, through any node that responds.</summary>
-internal sealed class SimulatedOperator(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants, int number)
+internal sealed class SimulatedOperator(
+    SimulatedWorld world,
+    MembershipWorkload membership,
+    ClusterInvariants invariants,
+    int number
+)
 {
     private const int MaxMembers = 7;
     private const int MaxMachines = 14;
@@ -17,22 +22,26 @@ internal sealed class SimulatedOperator(SimulatedWorld world, MembershipWorkload
 
     /// <summary>Schedules the operator's next admin operation after a random delay.</summary>
     public void Begin() => world.Later(_random.Between(1, 2000L * world.Profile.MeanMs(Fault.Membership)), () =>
-    {
-        if (world.DrawRunning(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
         {
-            Begin();
-        }
-    });
+            if (
+                world.DrawRunning(_random) is not { } asked
+                || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration)
+            )
+            {
+                Begin();
+            }
+        });
 
-    private bool TryDoSomething(SimulatedMachine asked, Configuration members) => _random.Below(14) switch
-    {
-        < 4 => TryBringIn(members),
-        4 => TryAddAbsentMember(asked, members),
-        < 7 => TryPromote(asked, members),
-        < 10 => TryRemove(asked, members),
-        10 => Change(asked, new MemberUpdate(Any(members).Id, null, $"http://client-{_random.Below(1000)}", null)),
-        _ => Transfer(asked, members),
-    };
+    private bool TryDoSomething(SimulatedMachine asked, Configuration members) =>
+        _random.Below(14) switch
+        {
+            < 4 => TryBringIn(members),
+            4 => TryAddAbsentMember(asked, members),
+            < 7 => TryPromote(asked, members),
+            < 10 => TryRemove(asked, members),
+            10 => Change(asked, new MemberUpdate(Any(members).Id, null, $"http://client-{_random.Below(1000)}", null)),
+            _ => Transfer(asked, members),
+        };
 
     private bool TryBringIn(Configuration members)
     {
@@ -49,14 +58,20 @@ internal sealed class SimulatedOperator(SimulatedWorld world, MembershipWorkload
     private bool TryAddAbsentMember(SimulatedMachine asked, Configuration members)
     {
         string name = $"nobody-{_random.NextBits():x}";
-        return members.Members.Length < MaxMembers && members.Learners.Length < 2
-            && Change(asked, new LearnerAddition(name, $"{name}:1", string.Empty, AutoPromote: true, NodeId.None, Instance: 0));
+        return members.Members.Length < MaxMembers
+            && members.Learners.Length < 2
+            && Change(
+                asked,
+                new LearnerAddition(name, $"{name}:1", string.Empty, AutoPromote: true, NodeId.None, Instance: 0)
+            );
     }
 
     private bool TryPromote(SimulatedMachine asked, Configuration members)
     {
-        // Do not promote a learner soon after a disk loss. A promotion needs enough live voters, and the leader may still count the lost voter as live.
-        return !members.Learners.IsEmpty && !membership.IsDiskLossRecent
+        // Do not promote a learner soon after a disk loss. A promotion needs enough live voters, and the leader may
+        // still count the lost voter as live.
+        return !members.Learners.IsEmpty
+            && !membership.IsDiskLossRecent
             && Change(asked, new LearnerPromotion(members.Learners[_random.Below(members.Learners.Length)].Id));
     }
 
@@ -77,13 +92,18 @@ internal sealed class SimulatedOperator(SimulatedWorld world, MembershipWorkload
     private bool Change(SimulatedMachine asked, MembershipChange change)
     {
         membership.Run(AdminOperation.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
-        {
-            world.Trace.Print($"an operator asks {asked.Id} to {Description(change)}: {IdentifierFormatter.Of(outcome.Result)}");
-            world.Coverage.Hit($"operator was told {outcome.Result}");
-            invariants.Told(change, outcome);
-            world.Coverage.Hit("learner lagged and was not promoted", outcome.Result == AdminResult.NotCaughtUp ? 1 : 0);
-            Begin();
-        }));
+            {
+                world.Trace.Print(
+                    $"an operator asks {asked.Id} to {Description(change)}: {IdentifierFormatter.Of(outcome.Result)}"
+                );
+                world.Coverage.Hit($"operator was told {outcome.Result}");
+                invariants.Told(change, outcome);
+                world.Coverage.Hit(
+                    "learner lagged and was not promoted",
+                    outcome.Result == AdminResult.NotCaughtUp ? 1 : 0
+                );
+                Begin();
+            }));
         return true;
     }
 
@@ -92,26 +112,31 @@ internal sealed class SimulatedOperator(SimulatedWorld world, MembershipWorkload
     {
         NodeId target = _random.OneIn(4) ? NodeId.None : Any(members).Id;
         membership.Run(AdminOperation.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
-        {
-            world.Trace.Print(
-                $"an operator asks {asked.Id} to make {(target.IsNone ? "another machine" : target)} lead: "
-                + $"{IdentifierFormatter.Of(outcome.Result)}{(outcome.Result == AdminResult.Done ? $", {outcome.Member}" : "")}");
-            world.Coverage.Hit("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
-            world.Coverage.Hit("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
-            world.Coverage.Hit("transfer refused", outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0);
-            Begin();
-        }));
+            {
+                world.Trace.Print(
+                    $"an operator asks {asked.Id} to make {(target.IsNone ? "another machine" : target)} lead: "
+                        + $"{IdentifierFormatter.Of(outcome.Result)}{(outcome.Result == AdminResult.Done ? $", {outcome.Member}" : "")}"
+                );
+                world.Coverage.Hit("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
+                world.Coverage.Hit("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
+                world.Coverage.Hit(
+                    "transfer refused",
+                    outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0
+                );
+                Begin();
+            }));
         return true;
     }
 
-    private static string Description(MembershipChange change) => change switch
-    {
-        LearnerAddition add => $"add {add.Name}",
-        LearnerPromotion promote => $"promote {promote.Id}",
-        MemberRemoval remove => $"remove {remove.Id}{(remove.Force ? " by force" : "")}",
-        MemberUpdate update => $"change the addresses of {update.Id}",
-        _ => throw new InvalidOperationException($"Unknown change {change}."),
-    };
+    private static string Description(MembershipChange change) =>
+        change switch
+        {
+            LearnerAddition add => $"add {add.Name}",
+            LearnerPromotion promote => $"promote {promote.Id}",
+            MemberRemoval remove => $"remove {remove.Id}{(remove.Force ? " by force" : "")}",
+            MemberUpdate update => $"change the addresses of {update.Id}",
+            _ => throw new InvalidOperationException($"Unknown change {change}."),
+        };
 
     private Member Any(Configuration members) => members.Members[_random.Below(members.Members.Length)];
 }

@@ -24,14 +24,22 @@ internal sealed class ModelKeyspace
 
     public void BeginEntry(long timeMs) => (NowMs, _hasRevision) = (timeMs, false);
 
-    public KvItem? Find(ReadOnlySpan<byte> key) => _live.TryGetValue(Encoding.ASCII.GetString(key), out KvItem item) ? item : null;
+    public KvItem? Find(ReadOnlySpan<byte> key) =>
+        _live.TryGetValue(Encoding.ASCII.GetString(key), out KvItem item) ? item : null;
 
     /// <returns>The key's new version.</returns>
     public long Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease)
     {
         KvItem? was = Find(key);
         long revision = TakeRevision();
-        KvItem item = new(key.ToArray(), value.ToArray(), was?.CreateRevision ?? revision, revision, (was?.Version ?? 0) + 1, lease);
+        KvItem item = new(
+            key.ToArray(),
+            value.ToArray(),
+            was?.CreateRevision ?? revision,
+            revision,
+            (was?.Version ?? 0) + 1,
+            lease
+        );
         _live[Encoding.ASCII.GetString(key)] = item;
         Record(item, was);
         return item.Version;
@@ -44,7 +52,9 @@ internal sealed class ModelKeyspace
         Record(new KvItem(item.Key, default, 0, TakeRevision(), 0, expiredLease), item);
     }
 
-    /// <summary>Returns the revision of the current log entry. The first call for an entry creates a new revision.</summary>
+    /// <summary>
+    /// Returns the revision of the current log entry. The first call for an entry creates a new revision.
+    /// </summary>
     private long TakeRevision()
     {
         if (!_hasRevision)
@@ -58,9 +68,13 @@ internal sealed class ModelKeyspace
 
     private void Record(KvItem item, KvItem? was)
     {
-        // One revision may change a key several times. As in etcd, the previous item of each change is the item from before the whole revision.
+        // One revision may change a key several times. As in etcd, the previous item of each change is the item from
+        // before the whole revision.
         int earlier = _revisions[^1].Changes.FindIndex(change => change.Item.Key.Span.SequenceEqual(item.Key.Span));
-        was = item.Version == 1 ? null : earlier >= 0 ? _revisions[^1].Changes[earlier].Previous : was;
+        was =
+            item.Version == 1 ? null
+            : earlier >= 0 ? _revisions[^1].Changes[earlier].Previous
+            : was;
         _revisions[^1].Changes.Add(new WatchedChange(item, was));
     }
 }

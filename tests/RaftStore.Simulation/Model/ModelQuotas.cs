@@ -2,14 +2,17 @@ using RaftStore.Kv.Commands;
 
 namespace RaftStore.Simulation.Model;
 
-/// <summary>The quotas of <see cref="ModelStore"/>. Usage is recomputed from all keys each time, instead of being tracked in counters.</summary>
+/// <summary>
+/// The quotas of <see cref="ModelStore"/>. Usage is recomputed from all keys each time, instead of being tracked in
+/// counters.
+/// </summary>
 internal sealed class ModelQuotas(ModelKeyspace keys)
 {
     private readonly SortedDictionary<string, (long MaxBytes, long MaxKeys)> _limits = new(StringComparer.Ordinal);
 
     /// <summary>The quotas with their usage, ordered by prefix.</summary>
-    public IEnumerable<(string Prefix, (long Bytes, long Keys) Limit, (long Bytes, long Keys) Used)> All
-        => _limits.Select(quota => (quota.Key, quota.Value, UsageOf(quota.Key, Sizes())));
+    public IEnumerable<(string Prefix, (long Bytes, long Keys) Limit, (long Bytes, long Keys) Used)> All =>
+        _limits.Select(quota => (quota.Key, quota.Value, UsageOf(quota.Key, Sizes())));
 
     public KvStatus Set(SetQuotaCommand command)
     {
@@ -46,14 +49,22 @@ internal sealed class ModelQuotas(ModelKeyspace keys)
             {
                 sizes.Remove(Encoding.ASCII.GetString(delete.Key));
             }
-            else if (CommandLayout.TryRead(operation.Span, out DeleteRangeCommand deleteRange) && deleteRange.Range is var range)
+            else if (
+                CommandLayout.TryRead(operation.Span, out DeleteRangeCommand deleteRange)
+                && deleteRange.Range is var range
+            )
             {
                 sizes = sizes.Where(size => !range.Contains(Encoding.ASCII.GetBytes(size.Key))).ToDictionary();
             }
         }
 
-        return All.Any(quota => UsageOf(quota.Prefix, sizes) is var after
-            && (after.Bytes > Math.Max(quota.Limit.Bytes, quota.Used.Bytes) || after.Keys > Math.Max(quota.Limit.Keys, quota.Used.Keys)));
+        return All.Any(quota =>
+            UsageOf(quota.Prefix, sizes) is var after
+            && (
+                after.Bytes > Math.Max(quota.Limit.Bytes, quota.Used.Bytes)
+                || after.Keys > Math.Max(quota.Limit.Keys, quota.Used.Keys)
+            )
+        );
     }
 
     private static (long Bytes, long Keys) UsageOf(string prefix, Dictionary<string, int> sizes)
@@ -62,6 +73,9 @@ internal sealed class ModelQuotas(ModelKeyspace keys)
         return (under.Sum(), under.Length);
     }
 
-    private Dictionary<string, int> Sizes()
-        => keys.Live.ToDictionary(item => Encoding.ASCII.GetString(item.Key.Span), item => item.Key.Length + item.Value.Length);
+    private Dictionary<string, int> Sizes() =>
+        keys.Live.ToDictionary(
+            item => Encoding.ASCII.GetString(item.Key.Span),
+            item => item.Key.Length + item.Value.Length
+        );
 }

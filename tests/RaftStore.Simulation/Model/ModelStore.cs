@@ -10,19 +10,34 @@ internal readonly record struct ModelResult(KvStatus Status, long Revision, long
 /// <summary>A lease of the model.</summary>
 /// <param name="SettledUpTo">For a session, writes with a sequence number up to this value are rejected.</param>
 /// <param name="GraceEndMs">The end of the grace period that the latest new leader gave the lease.</param>
-internal sealed record ModelLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey, long SettledUpTo = 0, long GraceEndMs = 0)
+internal sealed record ModelLease(
+    long Id,
+    long TtlMs,
+    long RenewedMs,
+    bool IsSingleKey,
+    long SettledUpTo = 0,
+    long GraceEndMs = 0
+)
 {
-    /// <summary>A grace period lasts at most this many milliseconds, and ends at most this long after the TTL.</summary>
+    /// <summary>
+    /// A grace period lasts at most this many milliseconds, and ends at most this long after the TTL.
+    /// </summary>
     public const long MaxGraceMs = 10_000;
 
     /// <summary>True from a renewal command until the next checkpoint. The lease cannot expire meanwhile.</summary>
     public bool IsRenewedInMemory { get; init; }
 
-    public long EndMs => IsRenewedInMemory ? long.MaxValue : RenewedMs + TtlMs + Math.Clamp(GraceEndMs - RenewedMs - TtlMs, 0, MaxGraceMs);
+    public long EndMs =>
+        IsRenewedInMemory
+            ? long.MaxValue
+            : RenewedMs + TtlMs + Math.Clamp(GraceEndMs - RenewedMs - TtlMs, 0, MaxGraceMs);
 }
 
-/// <summary>A naive store with transactions, leases, sessions, quotas and one lock. The model shares only the decoders with the real store, and supports only
-/// the commands that the workload sends. The model enforces only quotas, because no run reaches the real store's other limits.</summary>
+/// <summary>
+/// A naive store with transactions, leases, sessions, quotas and one lock. The model shares only the decoders with the
+/// real store, and supports only the commands that the workload sends. The model enforces only quotas, because no run
+/// reaches the real store's other limits.
+/// </summary>
 internal sealed class ModelStore(CoverageCounters coverage)
 {
     /// <summary>The only lock.</summary>
@@ -40,10 +55,16 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     /// <summary>The lock's queue. The first claim holds the lock.</summary>
     public List<(long Lease, long Token)> Claims =>
-        [.. Keys.Live.Where(IsClaim).OrderBy(item => item.CreateRevision).Select(item => (item.Lease, item.CreateRevision))];
+        [
+            .. Keys
+                .Live.Where(IsClaim)
+                .OrderBy(item => item.CreateRevision)
+                .Select(item => (item.Lease, item.CreateRevision)),
+        ];
 
     /// <summary>The only lock request that the model knows: it has no owner, and waits.</summary>
-    public static AcquireLockCommand LockRequest(long ttlMs) => new(Encoding.ASCII.GetBytes(LockName), Owner: "", ttlMs, Waits: true);
+    public static AcquireLockCommand LockRequest(long ttlMs) =>
+        new(Encoding.ASCII.GetBytes(LockName), Owner: "", ttlMs, Waits: true);
 
     public ModelResult Apply(long index, long timeMs, ReadOnlySpan<byte> command)
     {
@@ -56,10 +77,16 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     private static bool IsClaim(KvItem item) => item.Lease != 0 && item.Key.Span.SequenceEqual(ClaimKeyOf(item.Lease));
 
-    /// <summary>Executes a command. A single put is checked against the quotas here; a transaction checks all its puts at once.</summary>
+    /// <summary>
+    /// Executes a command. A single put is checked against the quotas here; a transaction checks all its puts at once.
+    /// </summary>
     private ModelResult Apply(ReadOnlySpan<byte> command)
     {
-        if (CommandLayout.TryRead(command, out PutCommand put) && RefusalOf(put) is null && Quotas.AreExceededBy([command.ToArray()]))
+        if (
+            CommandLayout.TryRead(command, out PutCommand put)
+            && RefusalOf(put) is null
+            && Quotas.AreExceededBy([command.ToArray()])
+        )
         {
             coverage.Hit("quota refused a put");
             return Result(KvStatus.PrefixQuotaReached);
@@ -68,35 +95,45 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Execute(command);
     }
 
-    private ModelResult Execute(ReadOnlySpan<byte> command) => command[0] switch
-    {
-        KvTransaction.Kind => Transact(command),
-        RangeQueryCodec.Kind => Result(),
-        _ when CommandLayout.TryRead(command, out PutCommand put) => Put(put),
-        _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(KeyRange.Only(delete.Key.ToArray())),
-        _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),
-        _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Grant(grant),
-        _ when CommandLayout.TryRead(command, out RenewLeasesCommand renew) => Renew(renew.Ids.Single(), continuesInMemory: true),
-        _ when CommandLayout.TryRead(command, out CheckpointLeasesCommand checkpoint) => Checkpoint(checkpoint),
-        _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
-        _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
-        _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
-        _ when CommandLayout.TryRead(command, out UpgradeRulesCommand _) => Result(),
-        _ when CommandLayout.TryRead(command, out SetQuotaCommand quota) => Result(Quotas.Set(quota)),
-        _ when CommandLayout.TryRead(command, out GuardedCommand guarded) && guarded.Guard is { } guard
-            => guard.OnceKey is null ? Fenced(guard, guarded.Inner) : Once(guard, guarded.Inner),
-        _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
-    };
+    private ModelResult Execute(ReadOnlySpan<byte> command) =>
+        command[0] switch
+        {
+            KvTransaction.Kind => Transact(command),
+            RangeQueryCodec.Kind => Result(),
+            _ when CommandLayout.TryRead(command, out PutCommand put) => Put(put),
+            _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(
+                KeyRange.Only(delete.Key.ToArray())
+            ),
+            _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),
+            _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Grant(grant),
+            _ when CommandLayout.TryRead(command, out RenewLeasesCommand renew) => Renew(
+                renew.Ids.Single(),
+                continuesInMemory: true
+            ),
+            _ when CommandLayout.TryRead(command, out CheckpointLeasesCommand checkpoint) => Checkpoint(checkpoint),
+            _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
+            _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
+            _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
+            _ when CommandLayout.TryRead(command, out UpgradeRulesCommand _) => Result(),
+            _ when CommandLayout.TryRead(command, out SetQuotaCommand quota) => Result(Quotas.Set(quota)),
+            _ when CommandLayout.TryRead(command, out GuardedCommand guarded) && guarded.Guard is { } guard =>
+                guard.OnceKey is null ? Fenced(guard, guarded.Inner) : Once(guard, guarded.Inner),
+            _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
+        };
 
-    private ModelResult Result(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
+    private ModelResult Result(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) =>
+        new(status, Keys.Revision, version, lease);
 
-    private KvStatus? RefusalOf(PutCommand put) => put switch
-    {
-        { Condition.Kind: KvConditionKind.NotExists } when Keys.Find(put.Key) is not null => KvStatus.ConditionFailed,
-        { KeepsValue: true } when Keys.Find(put.Key) is null => KvStatus.KeyNotFound,
-        { Lease.Kind: LeaseBindingKind.Existing } when !Leases.ContainsKey(put.Lease.Number) => KvStatus.LeaseNotFound,
-        _ => null,
-    };
+    private KvStatus? RefusalOf(PutCommand put) =>
+        put switch
+        {
+            { Condition.Kind: KvConditionKind.NotExists } when Keys.Find(put.Key) is not null =>
+                KvStatus.ConditionFailed,
+            { KeepsValue: true } when Keys.Find(put.Key) is null => KvStatus.KeyNotFound,
+            { Lease.Kind: LeaseBindingKind.Existing } when !Leases.ContainsKey(put.Lease.Number) =>
+                KvStatus.LeaseNotFound,
+            _ => null,
+        };
 
     private ModelResult Put(PutCommand put)
     {
@@ -106,7 +143,10 @@ internal sealed class ModelStore(CoverageCounters coverage)
         }
 
         KvItem was = Keys.Find(put.Key).GetValueOrDefault();
-        long lease = put.Lease.IsNew ? Grant(put.Lease.Number, isSingleKey: true) : put.Lease.Kind == LeaseBindingKind.Kept ? was.Lease : put.Lease.Number;
+        long lease =
+            put.Lease.IsNew ? Grant(put.Lease.Number, isSingleKey: true)
+            : put.Lease.Kind == LeaseBindingKind.Kept ? was.Lease
+            : put.Lease.Number;
         if (lease != was.Lease)
         {
             DropOwnLease(was);
@@ -154,26 +194,38 @@ internal sealed class ModelStore(CoverageCounters coverage)
             return Result(KvStatus.PrefixQuotaReached);
         }
 
-        bool needsDeletes = Quotas.AreExceededBy(operations.Where(operation => CommandLayout.TryRead(operation.Span, out PutCommand _)));
+        bool needsDeletes = Quotas.AreExceededBy(
+            operations.Where(operation => CommandLayout.TryRead(operation.Span, out PutCommand _))
+        );
         coverage.Hit("transaction fitted a quota only with its deletes", needsDeletes ? 1 : 0);
         operations.ForEach(operation => Execute(operation.Span));
         coverage.Hit(holds ? "transaction took its first branch" : "transaction took its second branch");
         return Result(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
     }
 
-    private IEnumerable<ReadOnlyMemory<byte>> Choose(TransactionPlan plan)
-        => (plan.Compares.All(Holds) ? plan.Success : plan.Failure).SelectMany(step => step.Nested is { } nested ? Choose(nested) : [step.Command]);
+    private IEnumerable<ReadOnlyMemory<byte>> Choose(TransactionPlan plan) =>
+        (plan.Compares.All(Holds) ? plan.Success : plan.Failure).SelectMany(step =>
+            step.Nested is { } nested ? Choose(nested) : [step.Command]
+        );
 
-    private bool Holds(KvCompare compare) => (compare.Target, compare.Operator) switch
-    {
-        (KvCompareTarget.Exists, KvCompareOperator.Equal) => (Keys.Find(compare.Key.Span) is null ? 0 : 1) == compare.Number,
-        (KvCompareTarget.ModRevision, KvCompareOperator.Equal) => (Keys.Find(compare.Key.Span)?.ModRevision ?? 0) == compare.Number,
-        (KvCompareTarget.Version, KvCompareOperator.Greater) => Keys.Find(compare.Key.Span)?.Version > compare.Number,
-        _ => throw new SimulationFailureException($"the model does not know the comparison {compare.Target} {compare.Operator}"),
-    };
+    private bool Holds(KvCompare compare) =>
+        (compare.Target, compare.Operator) switch
+        {
+            (KvCompareTarget.Exists, KvCompareOperator.Equal) => (Keys.Find(compare.Key.Span) is null ? 0 : 1)
+                == compare.Number,
+            (KvCompareTarget.ModRevision, KvCompareOperator.Equal) => (Keys.Find(compare.Key.Span)?.ModRevision ?? 0)
+                == compare.Number,
+            (KvCompareTarget.Version, KvCompareOperator.Greater) => Keys.Find(compare.Key.Span)?.Version
+                > compare.Number,
+            _ => throw new SimulationFailureException(
+                $"the model does not know the comparison {compare.Target} {compare.Operator}"
+            ),
+        };
 
-    private ModelResult Grant(GrantLeaseCommand grant) => grant.Id == 0 ? Result(lease: Grant(grant.TtlMs))
-        : Leases.TryAdd(grant.Id, new ModelLease(grant.Id, grant.TtlMs, Keys.NowMs, IsSingleKey: false)) ? Result(lease: grant.Id)
+    private ModelResult Grant(GrantLeaseCommand grant) =>
+        grant.Id == 0 ? Result(lease: Grant(grant.TtlMs))
+        : Leases.TryAdd(grant.Id, new ModelLease(grant.Id, grant.TtlMs, Keys.NowMs, IsSingleKey: false))
+            ? Result(lease: grant.Id)
         : Result(KvStatus.LeaseExists);
 
     private long Grant(long ttlMs, bool isSingleKey = false)
@@ -189,7 +241,11 @@ internal sealed class ModelStore(CoverageCounters coverage)
             return Result(KvStatus.LeaseNotFound);
         }
 
-        Leases[id] = lease with { RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs), IsRenewedInMemory = lease.IsRenewedInMemory || continuesInMemory };
+        Leases[id] = lease with
+        {
+            RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs),
+            IsRenewedInMemory = lease.IsRenewedInMemory || continuesInMemory,
+        };
         return Result(lease: id);
     }
 
@@ -199,7 +255,11 @@ internal sealed class ModelStore(CoverageCounters coverage)
         {
             if (Leases.GetValueOrDefault(id) is { IsRenewedInMemory: true } lease)
             {
-                Leases[id] = lease with { RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs - Math.Min(ageMs, lease.TtlMs)), IsRenewedInMemory = false };
+                Leases[id] = lease with
+                {
+                    RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs - Math.Min(ageMs, lease.TtlMs)),
+                    IsRenewedInMemory = false,
+                };
                 coverage.Hit("checkpoint of a lease applied to the model");
             }
         }
@@ -209,7 +269,10 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     private ModelResult End(long id, bool hasExpired)
     {
-        coverage.Hit("lock passed to the next in its queue", Claims is [var holder, _, ..] && holder.Lease == id ? 1 : 0);
+        coverage.Hit(
+            "lock passed to the next in its queue",
+            Claims is [var holder, _, ..] && holder.Lease == id ? 1 : 0
+        );
         Keys.Live.Where(item => item.Lease == id).ToList().ForEach(item => Keys.Delete(item, hasExpired ? id : 0));
         return Result(Leases.Remove(id) ? KvStatus.Done : KvStatus.LeaseNotFound);
     }
@@ -219,13 +282,23 @@ internal sealed class ModelStore(CoverageCounters coverage)
         if (expire.Term != _expiryTerm && Leases.Count > 0)
         {
             _expiryTerm = expire.Term;
-            Leases.Values.ToList().ForEach(lease => Leases[lease.Id] = lease with { GraceEndMs = Keys.NowMs + Math.Min(lease.TtlMs, ModelLease.MaxGraceMs) });
+            Leases
+                .Values.ToList()
+                .ForEach(lease =>
+                    Leases[lease.Id] = lease with
+                    {
+                        GraceEndMs = Keys.NowMs + Math.Min(lease.TtlMs, ModelLease.MaxGraceMs),
+                    }
+                );
             return Result();
         }
 
         long left = Leases.Count + Keys.Live.Count - expire.Work;
-        while (Leases.Count + Keys.Live.Count > left && Leases.Values.MinBy(lease => (lease.EndMs, lease.Id)) is { } first
-            && first.EndMs <= Math.Min(Keys.NowMs, expire.CutoffMs))
+        while (
+            Leases.Count + Keys.Live.Count > left
+            && Leases.Values.MinBy(lease => (lease.EndMs, lease.Id)) is { } first
+            && first.EndMs <= Math.Min(Keys.NowMs, expire.CutoffMs)
+        )
         {
             End(first.Id, hasExpired: true);
         }
@@ -247,9 +320,12 @@ internal sealed class ModelStore(CoverageCounters coverage)
     }
 
     private ModelResult Fenced(WriteGuard guard, ReadOnlySpan<byte> command) =>
-        guard.Lock is null || Claims.FirstOrDefault().Token == guard.Token ? Apply(command) : Result(KvStatus.FenceFailed);
+        guard.Lock is null || Claims.FirstOrDefault().Token == guard.Token
+            ? Apply(command)
+            : Result(KvStatus.FenceFailed);
 
-    // The model keeps the result of an idempotent write forever, because a run ends before a real store would expire the result.
+    // The model keeps the result of an idempotent write forever, because a run ends before a real store would expire
+    // the result.
     private ModelResult Once(WriteGuard guard, ReadOnlySpan<byte> command)
     {
         string onceKey = guard.OnceKey!;

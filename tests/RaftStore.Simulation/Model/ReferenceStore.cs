@@ -5,15 +5,22 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Model;
 
-/// <summary>Applies the committed log to one more real store, and keeps every change. Runs with services compare their clients' observations with it. They
-/// cannot use <see cref="ModelStore"/>, which knows neither accounts nor a full store; the other runs compare the real store with that model.</summary>
+/// <summary>
+/// Applies the committed log to one more real store, and keeps every change. Runs with services compare their clients'
+/// observations with it. They cannot use <see cref="ModelStore"/>, which knows neither accounts nor a full store; the
+/// other runs compare the real store with that model.
+/// </summary>
 /// <param name="maxSteps">How many steps one entry may take. A step changes one key, or scans a few.</param>
 internal sealed class ReferenceStore(long maxSteps)
 {
     private const int StepsAtOnce = 64;
 
     // Indexed by revision. An empty store is at revision 1.
-    private readonly List<List<WatchedChange>> _changes = [[], []];
+    private readonly List<List<WatchedChange>> _changes =
+    [
+        [],
+        [],
+    ];
 
     /// <summary>Raised after each committed batch.</summary>
     public event Action<EntryBatch>? Committed;
@@ -41,20 +48,30 @@ internal sealed class ReferenceStore(long maxSteps)
             Store.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
             for (long steps = 0; !Store.Continue(StepsAtOnce, out _); steps += StepsAtOnce)
             {
-                SimAssert.That(steps <= maxSteps, $"entry {entry.Id} takes more than {maxSteps} steps, and all other writes wait for it");
+                SimAssert.That(
+                    steps <= maxSteps,
+                    $"entry {entry.Id} takes more than {maxSteps} steps, and all other writes wait for it"
+                );
             }
 
-            authors.TryAdd(Store.State.Revision, entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? AuthorOf(entry.Payload) : 0);
+            authors.TryAdd(
+                Store.State.Revision,
+                entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? AuthorOf(entry.Payload) : 0
+            );
         }
 
         Store.Publish();
-        _changes.AddRange(Enumerable.Range(0, (int)(View.Revision - before.View.Revision)).Select(_ => new List<WatchedChange>()));
+        _changes.AddRange(
+            Enumerable.Range(0, (int)(View.Revision - before.View.Revision)).Select(_ => new List<WatchedChange>())
+        );
         using KvReader after = Store.OpenReader(ReaderKind.Node, before)!;
         after.VisitChanges(before.View.Revision, (in KvChangeSpan change) =>
         {
             (long revision, Attribution attribution) = (change.Item.ModRevision, change.Item.Stamp.Attribution);
-            SimAssert.That(attribution.IsKnown && attribution.Account == authors[revision],
-                $"revision {revision} of account {authors[revision]} has the time {attribution.TimeMs} and the author {attribution.Account}");
+            SimAssert.That(
+                attribution.IsKnown && attribution.Account == authors[revision],
+                $"revision {revision} of account {authors[revision]} has the time {attribution.TimeMs} and the author {attribution.Account}"
+            );
             _changes[(int)revision].Add(WatchedChange.Copy(change, withPrevious: true));
             return true;
         });
@@ -62,5 +79,7 @@ internal sealed class ReferenceStore(long maxSteps)
     }
 
     private static long AuthorOf(ReadOnlySpan<byte> command) =>
-        CommandLayout.TryRead(command, out ExpireLeasesCommand _) ? Attribution.LeaseExpiry : KvCommand.AccountOf(command);
+        CommandLayout.TryRead(command, out ExpireLeasesCommand _)
+            ? Attribution.LeaseExpiry
+            : KvCommand.AccountOf(command);
 }

@@ -1,6 +1,8 @@
 namespace RaftStore.Simulation.Network;
 
-/// <summary>Directions that are blocked while this partition exists. Several partitions may block the same direction.</summary>
+/// <summary>
+/// Directions that are blocked while this partition exists. Several partitions may block the same direction.
+/// </summary>
 public sealed class Partition(IReadOnlyList<(NodeId From, NodeId To)> directions)
 {
     /// <summary>The blocked directions; the list may contain duplicates.</summary>

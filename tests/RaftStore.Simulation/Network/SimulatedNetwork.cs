@@ -2,14 +2,23 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Network;
 
-/// <summary>Carries encoded frames between machines, and may delay, duplicate, reorder or drop them. Each direction between two machines has its own link, so
-/// one-way faults are possible. A link can be cut, throttled or half-open.</summary>
-public sealed class SimulatedNetwork(EventHeap events, RandomStream random, Action<NodeId, NodeId, PeerChannel, byte[]> deliver)
+/// <summary>
+/// Carries encoded frames between machines, and may delay, duplicate, reorder or drop them. Each direction between two
+/// machines has its own link, so one-way faults are possible. A link can be cut, throttled or half-open.
+/// </summary>
+public sealed class SimulatedNetwork(
+    EventHeap events,
+    RandomStream random,
+    Action<NodeId, NodeId, PeerChannel, byte[]> deliver
+)
 {
     private const long MinDelayUs = 20;
     private const long MaxSlowUs = 500_000;
 
-    /// <summary>The maximum queueing delay. A frame that would wait longer than this delay is refused, as if the queue were full.</summary>
+    /// <summary>
+    /// The maximum queueing delay. A frame that would wait longer than this delay is refused, as if the queue were
+    /// full.
+    /// </summary>
     private const long MaxQueuedUs = 2_000_000;
 
     /// <summary>The real transport closes a connection on which nothing arrives for three election timeouts.</summary>
@@ -58,18 +67,25 @@ public sealed class SimulatedNetwork(EventHeap events, RandomStream random, Acti
     /// <summary>Adds a delay to every frame in a direction, in microseconds; 0 for none.</summary>
     public void Delay(NodeId from, NodeId to, long delayUs) => LinkOf(from, to).ExtraDelayUs = delayUs;
 
-    /// <summary>Drops the frames in a direction that are longer than the given bytes, as a wrong MTU does. As with TCP, the later frames of that connection
-    /// wait behind the dropped one, and are lost when the connection is replaced. The other connections are not affected.</summary>
+    /// <summary>
+    /// Drops the frames in a direction that are longer than the given bytes, as a wrong MTU does. As with TCP, the
+    /// later frames of that connection wait behind the dropped one, and are lost when the connection is replaced. The
+    /// other connections are not affected.
+    /// </summary>
     public void LimitFrames(NodeId from, NodeId to, int maxBytes) => LinkOf(from, to).MaxFrameBytes = maxBytes;
 
     /// <summary>Until <see cref="Reconnect"/>, the sender uses dead connections, and all its frames are lost.</summary>
     public void HalfOpen(NodeId from, NodeId to) => LinkOf(from, to).IsHalfOpen = true;
 
-    /// <summary>Replaces the connections that carry frames from one machine to another. Frames in flight on the old connections may arrive after newer
-    /// frames.</summary>
+    /// <summary>
+    /// Replaces the connections that carry frames from one machine to another. Frames in flight on the old connections
+    /// may arrive after newer frames.
+    /// </summary>
     public void Reconnect(NodeId from, NodeId to) => MakeAnew(LinkOf(from, to));
 
-    /// <summary>Called when a process has restarted. The machines that were connected to the previous process reconnect.</summary>
+    /// <summary>
+    /// Called when a process has restarted. The machines that were connected to the previous process reconnect.
+    /// </summary>
     public void Restarted(NodeId id)
     {
         // The order does not matter, since each link changes independently.
@@ -102,7 +118,10 @@ public sealed class SimulatedNetwork(EventHeap events, RandomStream random, Acti
     /// <summary>True if a partition blocks the given direction.</summary>
     public bool IsCut(NodeId from, NodeId to) => LinkOf(from, to).Partitions > 0;
 
-    /// <summary>The time of the last fault on the given link that could have lost, duplicated or reordered a frame; -1 if there was none.</summary>
+    /// <summary>
+    /// The time of the last fault on the given link that could have lost, duplicated or reordered a frame; -1 if there
+    /// was none.
+    /// </summary>
     public long LastFaultUs(NodeId from, NodeId to) => LinkOf(from, to).LastFaultUs;
 
     /// <summary>Sends a copy of a frame.</summary>
@@ -203,7 +222,8 @@ public sealed class SimulatedNetwork(EventHeap events, RandomStream random, Acti
             return true;
         }
 
-        long leavesAtUs = Math.Max(events.NowUs, connection.FreeAtUs) + (lengthBytes * 1_000_000L / link.BytesPerSecond);
+        long leavesAtUs =
+            Math.Max(events.NowUs, connection.FreeAtUs) + (lengthBytes * 1_000_000L / link.BytesPerSecond);
         if (connection.FreeAtUs > events.NowUs + MaxQueuedUs)
         {
             Counts.Refused++;
@@ -222,17 +242,18 @@ public sealed class SimulatedNetwork(EventHeap events, RandomStream random, Acti
         return random.PerMille(Faults.SlowPerMille) ? delayUs + random.Between(0, MaxSlowUs) : delayUs;
     }
 
-    private void Schedule(SimulatedLink link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => events.At(atUs, () =>
-    {
-        if (link.Partitions > 0)
+    private void Schedule(SimulatedLink link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) =>
+        events.At(atUs, () =>
         {
-            Counts.Cut++;
-            Trouble(link);
-            return;
-        }
+            if (link.Partitions > 0)
+            {
+                Counts.Cut++;
+                Trouble(link);
+                return;
+            }
 
-        deliver(from, to, channel, bytes);
-    });
+            deliver(from, to, channel, bytes);
+        });
 
     private void Trouble(SimulatedLink link) => link.LastFaultUs = events.NowUs;
 

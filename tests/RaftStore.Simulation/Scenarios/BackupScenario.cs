@@ -10,18 +10,27 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Scenarios;
 
-/// <summary>A cluster that backs up to a faulty bucket, while machines crash and clocks step. Restores are compared with a model all the time. After the
-/// faults, the cluster must repair its archive, and must notice and repair the loss of single objects.</summary>
+/// <summary>
+/// A cluster that backs up to a faulty bucket, while machines crash and clocks step. Restores are compared with a model
+/// all the time. After the faults, the cluster must repair its archive, and must notice and repair the loss of single
+/// objects.
+/// </summary>
 internal sealed class BackupScenario : IDisposable
 {
     private const long FaultyMs = 30_000;
 
-    /// <summary>The time for noticing or repairing any damage. Retries back off, so the next one may be as far away as the faults have lasted.</summary>
+    /// <summary>
+    /// The time for noticing or repairing any damage. Retries back off, so the next one may be as far away as the
+    /// faults have lasted.
+    /// </summary>
     private const long MaxRepairMs = 4 * FaultyMs;
 
     private const long PollMs = 2_000;
     private const long WriteTimeoutMs = 3_000;
-    private const int Keys = 8, Users = 3, SingleLosses = 3, CalmChecks = 10;
+    private const int Keys = 8,
+        Users = 3,
+        SingleLosses = 3,
+        CalmChecks = 10;
 
     private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
@@ -60,7 +69,8 @@ internal sealed class BackupScenario : IDisposable
     /// <summary>The number of real threads that this run has started and that have not exited.</summary>
     public int LiveThreads => _threads.Count(thread => thread.IsAlive);
 
-    private IEnumerable<BackupProcess> Processes => _world.Machines.Where(machine => machine.IsUp).Select(machine => _processes[machine]);
+    private IEnumerable<BackupProcess> Processes =>
+        _world.Machines.Where(machine => machine.IsUp).Select(machine => _processes[machine]);
 
     /// <summary>The seed's usual crashes, pauses and partitions, and the faults of buckets and clocks.</summary>
     public static FaultProfile Draw(ulong seed)
@@ -69,7 +79,13 @@ internal sealed class BackupScenario : IDisposable
         RandomStream random = new(seed, "faults of backups");
         FaultProfile profile = new()
         {
-            Services = new ServiceProfile(HasMachineFaults: true, HasAccounts: false, HostileTenants: 0, Logins: 0, CompactEveryMs: 0),
+            Services = new ServiceProfile(
+                HasMachineFaults: true,
+                HasAccounts: false,
+                HostileTenants: 0,
+                Logins: 0,
+                CompactEveryMs: 0
+            ),
             Machines = Math.Min(drawn.Machines, 3),
             LinkFaults = drawn.LinkFaults,
             SnapshotLogBytes = drawn.SnapshotLogBytes,
@@ -94,7 +110,9 @@ internal sealed class BackupScenario : IDisposable
     /// <summary>Runs all phases. A broken rule is an exception.</summary>
     public void Run()
     {
-        _world.Trace.Print($"a backup every {_settings.BackupIntervalMs} ms, changes every {_settings.BackupArchiveIntervalMs} ms, {_bucket.Faults}");
+        _world.Trace.Print(
+            $"a backup every {_settings.BackupIntervalMs} ms, changes every {_settings.BackupArchiveIntervalMs} ms, {_bucket.Faults}"
+        );
         _world.FormCluster();
         Commit(DrawPut);
         StartClients();
@@ -153,9 +171,14 @@ internal sealed class BackupScenario : IDisposable
     private void StartClients()
     {
         _world.Every("writes", 150, () => Send(DrawCommand()));
-        _world.Every("compactions", _random.OneIn(2) ? 2_000 : 0, () => Send(CompactCommand.Encode(_model.Newest.Revision)));
+        _world.Every("compactions", _random.OneIn(2) ? 2_000 : 0, () =>
+            Send(CompactCommand.Encode(_model.Newest.Revision))
+        );
         _world.Every("restores", 1_000, () =>
-            _invariants.CheckRandomPoints(_world.DrawRunning(_random) is { } up ? _processes[up].Scheduler.ArchivedRevision : 0));
+            _invariants.CheckRandomPoints(
+                _world.DrawRunning(_random) is { } up ? _processes[up].Scheduler.ArchivedRevision : 0
+            )
+        );
     }
 
     // Listings stay as they are: a server that lists badly does so for good.
@@ -176,9 +199,14 @@ internal sealed class BackupScenario : IDisposable
         string ranges = _invariants.Ranges();
         _bucket.IsReadOnly = true;
         _bucket.LoseObject();
-        if ((!_bucket.Faults.HasIncompleteListings && _invariants.Ranges() != ranges) || _invariants.FindDefect() is not null)
+        if (
+            (!_bucket.Faults.HasIncompleteListings && _invariants.Ranges() != ranges)
+            || _invariants.FindDefect() is not null
+        )
         {
-            Await("the loss is not noticed", () => Processes.Any(process => process.Scheduler.Error is not null) ? null : "no node reports an error");
+            Await("the loss is not noticed", () =>
+                Processes.Any(process => process.Scheduler.Error is not null) ? null : "no node reports an error"
+            );
             _world.Coverage.Hit("loss reported until it was repaired");
         }
 
@@ -192,7 +220,13 @@ internal sealed class BackupScenario : IDisposable
     private void CheckCalmRestores()
     {
         _bucket.Faults = _bucket.Faults with { HiddenPerMille = 0, ShortListingPerMille = 0 };
-        foreach (Func<ReadOnlyMemory<byte>> draw in new[] { DrawPut, () => _model.ChangeUser("intruder", $"secret-{++_values}") })
+        foreach (
+            Func<ReadOnlyMemory<byte>> draw in new[]
+            {
+                DrawPut,
+                () => _model.ChangeUser("intruder", $"secret-{++_values}"),
+            }
+        )
         {
             Commit(draw);
             _world.RunFor(PollMs);
@@ -214,20 +248,26 @@ internal sealed class BackupScenario : IDisposable
         }
     }
 
-    private string? FindUnrepaired() => Processes.Select(process => process.Scheduler.Error is { } error ? $"{process.Id} reports: {error}"
-        : process.Scheduler.ArchivedRevision == _model.Newest.Revision ? null
-        : $"{process.Id} reports revision {process.Scheduler.ArchivedRevision} of {_model.Newest.Revision}").FirstOrDefault(why => why is not null)
+    private string? FindUnrepaired() =>
+        Processes
+            .Select(process =>
+                process.Scheduler.Error is { } error ? $"{process.Id} reports: {error}"
+                : process.Scheduler.ArchivedRevision == _model.Newest.Revision ? null
+                : $"{process.Id} reports revision {process.Scheduler.ArchivedRevision} of {_model.Newest.Revision}"
+            )
+            .FirstOrDefault(why => why is not null)
         ?? _invariants.FindDefect();
 
-    private ReadOnlyMemory<byte> DrawCommand() => _random.Below(20) switch
-    {
-        0 => _model.ChangeUser($"user-{_random.Below(Users)}", _random.OneIn(3) ? null : $"secret-{++_values}"),
-        1 => ModelStore.LockRequest(ttlMs: 1000).Encode(),
-        2 or 3 => new PutCommand(DrawKey(), DrawValue(), lease: LeaseBinding.WithTtl(1000)).Encode(),
-        4 or 5 or 6 => DeleteCommand.Encode(DrawKey()),
-        7 or 8 or 9 => DrawTransaction(),
-        _ => DrawPut(),
-    };
+    private ReadOnlyMemory<byte> DrawCommand() =>
+        _random.Below(20) switch
+        {
+            0 => _model.ChangeUser($"user-{_random.Below(Users)}", _random.OneIn(3) ? null : $"secret-{++_values}"),
+            1 => ModelStore.LockRequest(ttlMs: 1000).Encode(),
+            2 or 3 => new PutCommand(DrawKey(), DrawValue(), lease: LeaseBinding.WithTtl(1000)).Encode(),
+            4 or 5 or 6 => DeleteCommand.Encode(DrawKey()),
+            7 or 8 or 9 => DrawTransaction(),
+            _ => DrawPut(),
+        };
 
     private ReadOnlyMemory<byte> DrawPut() => PutCommand.Encode(DrawKey(), DrawValue());
 

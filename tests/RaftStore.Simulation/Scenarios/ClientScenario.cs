@@ -10,8 +10,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Scenarios;
 
-/// <summary>A cluster with users, and a few applications that call its real endpoints: with the .NET client, or over gRPC. All monotonic clocks are exact, so
-/// that a lock's promise can be checked at every commit.</summary>
+/// <summary>
+/// A cluster with users, and a few applications that call its real endpoints: with the .NET client, or over gRPC. All
+/// monotonic clocks are exact, so that a lock's promise can be checked at every commit.
+/// </summary>
 internal sealed class ClientScenario
 {
     private const int Applications = 3;
@@ -53,7 +55,13 @@ internal sealed class ClientScenario
         RandomStream random = new(seed, "profile of the client run");
         FaultProfile profile = new()
         {
-            Services = new ServiceProfile(HasMachineFaults: true, HasAccounts: true, HostileTenants: 0, Logins: 0, random.OneIn(3) ? 0 : 1_000),
+            Services = new ServiceProfile(
+                HasMachineFaults: true,
+                HasAccounts: true,
+                HostileTenants: 0,
+                Logins: 0,
+                random.OneIn(3) ? 0 : 1_000
+            ),
             Machines = random.OneIn(8) ? 5 : 3,
             DiskStallPerMille = random.OneIn(2) ? 0 : (int)random.Between(2, 20),
             SnapshotLogBytes = random.Between(32 << 10, 256 << 10),
@@ -81,13 +89,18 @@ internal sealed class ClientScenario
         }
 
         scenario.Finish();
-        SimAssert.That(world.Within(MaxWaitMs, () => !LockWorkload.HasClaims(scenario._keys)), "a lock stays held after all clients were disposed of");
+        SimAssert.That(
+            world.Within(MaxWaitMs, () => !LockWorkload.HasClaims(scenario._keys)),
+            "a lock stays held after all clients were disposed of"
+        );
     }
 
     public static void RunEtcdClients(SimulatedWorld world)
     {
         ClientScenario scenario = new(world);
-        scenario.Start(endsSessions: false, app => _ = app.Machine.Start("gRPC client", new EtcdWorkload(app, scenario._servers).RunAsync));
+        scenario.Start(endsSessions: false, app =>
+            _ = app.Machine.Start("gRPC client", new EtcdWorkload(app, scenario._servers).RunAsync)
+        );
         scenario.Finish();
     }
 
@@ -113,8 +126,10 @@ internal sealed class ClientScenario
         _world.RunFor(RecoveryMs);
         Enter(ApplicationPhase.Calm, CalmMs);
         Enter(ApplicationPhase.Ending, durationMs: 0);
-        SimAssert.That(_world.Within(MaxWaitMs, () => _world.Applications.TrueForAll(client => client.Running.Count == 0)),
-            $"these never finish: {string.Join(", ", _world.Applications.SelectMany(client => client.Running))}");
+        SimAssert.That(
+            _world.Within(MaxWaitMs, () => _world.Applications.TrueForAll(client => client.Running.Count == 0)),
+            $"these never finish: {string.Join(", ", _world.Applications.SelectMany(client => client.Running))}"
+        );
     }
 
     private void Enter(ApplicationPhase phase, long durationMs)
@@ -127,10 +142,24 @@ internal sealed class ClientScenario
     private async Task RevokeSessionsAsync()
     {
         ServiceClient root = _administrator.Root;
-        for (RandomStream random = _operators.RandomFor("sessions"); !_operators.IsEnding; await _operators.DelayAsync(random.Between(1, 4_000)))
+        for (
+            RandomStream random = _operators.RandomFor("sessions");
+            !_operators.IsEnding;
+            await _operators.DelayAsync(random.Between(1, 4_000))
+        )
         {
-            long[] sessions = [.. _operators.Reference.View.Table<LeasesView>().All.Where(lease => lease.IsSession).Select(lease => lease.Id)];
-            if (sessions.Length > 0 && await root.WriteAsync(new RevokeLeaseCommand(sessions[random.Below(sessions.Length)])) is { Problem: null })
+            long[] sessions =
+            [
+                .. _operators
+                    .Reference.View.Table<LeasesView>()
+                    .All.Where(lease => lease.IsSession)
+                    .Select(lease => lease.Id),
+            ];
+            if (
+                sessions.Length > 0
+                && await root.WriteAsync(new RevokeLeaseCommand(sessions[random.Below(sessions.Length)]))
+                    is { Problem: null }
+            )
             {
                 _world.Coverage.Hit("session revoked");
             }
@@ -142,8 +171,18 @@ internal sealed class ClientScenario
         KeyWorkload keys = new(app);
         WatchWorkload watches = new(app, keys);
         LockWorkload locks = new(app, keys);
-        app.Start(_servers, ("writes", keys.WriteAsync), ("bursts", keys.BurstAsync), ("reads", keys.ReadAsync), ("counter", () => counter.RunAsync(app)),
-            ("watch", watches.WatchAsync), ("views", watches.FollowAsync), ("last write", watches.WriteLastAsync), ("lock", locks.RunAsync),
-            ("semaphore", () => queues.UseSemaphoreAsync(app)), ("reader-writer lock", () => queues.UseReaderWriterLockAsync(app)));
+        app.Start(
+            _servers,
+            ("writes", keys.WriteAsync),
+            ("bursts", keys.BurstAsync),
+            ("reads", keys.ReadAsync),
+            ("counter", () => counter.RunAsync(app)),
+            ("watch", watches.WatchAsync),
+            ("views", watches.FollowAsync),
+            ("last write", watches.WriteLastAsync),
+            ("lock", locks.RunAsync),
+            ("semaphore", () => queues.UseSemaphoreAsync(app)),
+            ("reader-writer lock", () => queues.UseReaderWriterLockAsync(app))
+        );
     }
 }

@@ -7,8 +7,10 @@ using RaftStore.Simulation.Tenants;
 
 namespace RaftStore.Simulation.Scenarios;
 
-/// <summary>Clients that use the replicas directly, or the services. The first phase has faults, and only safety is required. In the second phase the faults
-/// end: every pending request must finish, and all nodes must reach the same state.</summary>
+/// <summary>
+/// Clients that use the replicas directly, or the services. The first phase has faults, and only safety is required. In
+/// the second phase the faults end: every pending request must finish, and all nodes must reach the same state.
+/// </summary>
 internal sealed class ClusterScenario
 {
     private const long FaultyMs = 15_000;
@@ -54,7 +56,10 @@ internal sealed class ClusterScenario
             return ServiceProfile.AddTo(FaultProfile.Draw(seed), seed);
         }
 
-        return FaultProfile.Draw(seed) with { HasLastingFaults = seed % 28 is 9 or 18 or 22 or 27 };
+        return FaultProfile.Draw(seed) with
+        {
+            HasLastingFaults = seed % 28 is 9 or 18 or 22 or 27,
+        };
     }
 
     public void Run(long faultyMs = FaultyMs)
@@ -135,7 +140,10 @@ internal sealed class ClusterScenario
         _world.Heal();
     }
 
-    private string FindPending() => _workload.IsFinished && _services?.IsFinished != false ? Convergence.FindPending(_world) : "a client has not finished";
+    private string FindPending() =>
+        _workload.IsFinished && _services?.IsFinished != false
+            ? Convergence.FindPending(_world)
+            : "a client has not finished";
 
     private void CoverCounters()
     {
@@ -147,8 +155,15 @@ internal sealed class ClusterScenario
         _world.Coverage.Hit("frame waited for a narrow link", counts.Queued);
         _world.Coverage.Hit("frame refused by a full queue", counts.Refused);
         _world.Coverage.Hit("frame overtook one of an older connection", counts.Overtook);
-        _world.Coverage.Hit("leader given up on evidence", _world.Machines.Sum(machine => machine.Replica?.Core.LeaderFailures ?? 0));
-        foreach (NodeCounters counters in _world.Machines.Where(machine => machine.IsUp).Select(machine => machine.Replica!.Counters))
+        _world.Coverage.Hit(
+            "leader given up on evidence",
+            _world.Machines.Sum(machine => machine.Replica?.Core.LeaderFailures ?? 0)
+        );
+        foreach (
+            NodeCounters counters in _world
+                .Machines.Where(machine => machine.IsUp)
+                .Select(machine => machine.Replica!.Counters)
+        )
         {
             _world.Coverage.Hit("forwarded write missing from the log and retried", counters.ForwardedWritesRetried);
         }

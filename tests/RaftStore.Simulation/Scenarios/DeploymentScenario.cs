@@ -6,8 +6,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Scenarios;
 
-/// <summary>A cluster whose operator clones machines, rolls disks back and swaps addresses. It has only invariants of its own, because the others assume that a
-/// member id has one disk, which never forgets.</summary>
+/// <summary>
+/// A cluster whose operator clones machines, rolls disks back and swaps addresses. It has only invariants of its own,
+/// because the others assume that a member id has one disk, which never forgets.
+/// </summary>
 internal sealed class DeploymentScenario(SimulatedWorld world)
 {
     private const long FaultyMs = 30_000;

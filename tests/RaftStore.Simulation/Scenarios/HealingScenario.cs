@@ -6,12 +6,17 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Scenarios;
 
-/// <summary>A cluster with <c>--discover</c> whose machines are deleted and created, and whose members nobody changes by hand.</summary>
+/// <summary>
+/// A cluster with <c>--discover</c> whose machines are deleted and created, and whose members nobody changes by hand.
+/// </summary>
 internal sealed class HealingScenario(SimulatedWorld world)
 {
     private const long FaultyMs = 40_000;
 
-    /// <summary>The grace period is as long as the longest crashes and partitions, so that some nodes are replaced and then come back.</summary>
+    /// <summary>
+    /// The grace period is as long as the longest crashes and partitions, so that some nodes are replaced and then come
+    /// back.
+    /// </summary>
     private const long GraceMs = 4_000;
 
     private readonly RandomStream _random = new(world.Seed, "healing");

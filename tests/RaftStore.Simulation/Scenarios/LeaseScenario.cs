@@ -8,8 +8,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Scenarios;
 
-/// <summary>Clients that only hold leases, while the leader keeps changing (ADR 42). A run lasts for several long TTLs, and its monotonic clocks are exact, so
-/// that the promises can be checked to a few milliseconds.</summary>
+/// <summary>
+/// Clients that only hold leases, while the leader keeps changing (ADR 42). A run lasts for several long TTLs, and its
+/// monotonic clocks are exact, so that the promises can be checked to a few milliseconds.
+/// </summary>
 internal static class LeaseScenario
 {
     private const long WarmUpMs = 1_500;
@@ -28,7 +30,13 @@ internal static class LeaseScenario
         bool hasAccounts = new RandomStream(seed, "accounts of the lease run").OneIn(3);
         FaultProfile profile = new()
         {
-            Services = new ServiceProfile(HasMachineFaults: true, hasAccounts, HostileTenants: 0, Logins: 0, CompactEveryMs: 0),
+            Services = new ServiceProfile(
+                HasMachineFaults: true,
+                hasAccounts,
+                HostileTenants: 0,
+                Logins: 0,
+                CompactEveryMs: 0
+            ),
             Machines = random.OneIn(4) ? 5 : 3,
             DiskStallPerMille = random.OneIn(4) ? 0 : (int)random.Between(10, 60),
             SnapshotLogBytes = random.Between(8 << 10, 32 << 10),
@@ -50,7 +58,10 @@ internal static class LeaseScenario
         if (clients.Profile.HasAccounts)
         {
             clients.Start(holders.SetUpAccountsAsync);
-            SimAssert.That(world.Within(MaxWaitMs, () => clients.IsIdle), "the administrator cannot set up the accounts");
+            SimAssert.That(
+                world.Within(MaxWaitMs, () => clients.IsIdle),
+                "the administrator cannot set up the accounts"
+            );
         }
 
         world.RunFor(WarmUpMs);
@@ -75,7 +86,10 @@ internal static class LeaseScenario
         world.RunFor(RecoveryMs);
 
         Enter(LeasePhase.Abandoned, durationMs: 0);
-        SimAssert.That(world.Within(MaxWaitMs, () => holders.PendingRequests == 0), "a request about a lease gets no response");
+        SimAssert.That(
+            world.Within(MaxWaitMs, () => holders.PendingRequests == 0),
+            "a request about a lease gets no response"
+        );
         new LeaderFaults(world).Churn(rules.AreAllEnded);
         ConvergedCluster converged = new(world);
         new QuietFault(world).Check(converged);

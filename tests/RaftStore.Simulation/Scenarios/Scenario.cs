@@ -6,34 +6,87 @@ namespace RaftStore.Simulation.Scenarios;
 
 /// <summary>A choice of faults, clients and invariants.</summary>
 /// <param name="Name">The name on the command line.</param>
-/// <param name="Seeds">How many seeds reach its coverage points. A batch of all scenarios runs them in these proportions.</param>
+/// <param name="Seeds">
+/// How many seeds reach its coverage points. A batch of all scenarios runs them in these proportions.
+/// </param>
 /// <param name="DrawUsual">Draws a seed's profile, with the faults that the scenario was made for.</param>
-/// <param name="Run">Adds the clients and invariants to a new world, and runs it. A broken rule is an exception.</param>
+/// <param name="Run">
+/// Adds the clients and invariants to a new world, and runs it. A broken rule is an exception.
+/// </param>
 internal sealed record Scenario(
-    string Name, ulong Seeds, WorldParts Parts, Func<ulong, FaultProfile> DrawUsual, Action<SimulatedWorld> Run, IReadOnlyList<string> Points)
+    string Name,
+    ulong Seeds,
+    WorldParts Parts,
+    Func<ulong, FaultProfile> DrawUsual,
+    Action<SimulatedWorld> Run,
+    IReadOnlyList<string> Points
+)
 {
     private const WorldParts UsualParts = WorldParts.KnownMembers | WorldParts.Services;
     private const int AddsFaultOneIn = 5;
 
     public static Scenario Cluster { get; } =
-        new("cluster", 200, UsualParts | WorldParts.ModelClients, ClusterScenario.Draw, world => new ClusterScenario(world).Run(), CoveragePoints.OfCluster);
+        new(
+            "cluster",
+            200,
+            UsualParts | WorldParts.ModelClients,
+            ClusterScenario.Draw,
+            world => new ClusterScenario(world).Run(),
+            CoveragePoints.OfCluster
+        );
 
     public static Scenario Deployment { get; } =
-        new("deployment", 40, WorldParts.Addresses, DeploymentScenario.Draw, world => new DeploymentScenario(world).Run(), CoveragePoints.OfDeployments);
+        new(
+            "deployment",
+            40,
+            WorldParts.Addresses,
+            DeploymentScenario.Draw,
+            world => new DeploymentScenario(world).Run(),
+            CoveragePoints.OfDeployments
+        );
 
     public static Scenario Healing { get; } =
-        new("healing", 12, WorldParts.None, HealingScenario.Draw, world => new HealingScenario(world).Run(), CoveragePoints.OfHealing);
+        new(
+            "healing",
+            12,
+            WorldParts.None,
+            HealingScenario.Draw,
+            world => new HealingScenario(world).Run(),
+            CoveragePoints.OfHealing
+        );
 
-    public static Scenario Leases { get; } = new("leases", 20, UsualParts, LeaseScenario.Draw, LeaseScenario.Run, CoveragePoints.OfLeases);
+    public static Scenario Leases { get; } =
+        new("leases", 20, UsualParts, LeaseScenario.Draw, LeaseScenario.Run, CoveragePoints.OfLeases);
 
     public static Scenario Backups { get; } =
-        new("backups", 16, UsualParts | WorldParts.Bucket, BackupScenario.Draw, BackupScenario.Run, CoveragePoints.OfBackups);
+        new(
+            "backups",
+            16,
+            UsualParts | WorldParts.Bucket,
+            BackupScenario.Draw,
+            BackupScenario.Run,
+            CoveragePoints.OfBackups
+        );
 
     public static Scenario Client { get; } =
-        new("client", 24, UsualParts | WorldParts.Applications, ClientScenario.Draw, ClientScenario.RunClients, CoveragePoints.OfClient);
+        new(
+            "client",
+            24,
+            UsualParts | WorldParts.Applications,
+            ClientScenario.Draw,
+            ClientScenario.RunClients,
+            CoveragePoints.OfClient
+        );
 
     public static Scenario Etcd { get; } =
-        new("etcd", 12, UsualParts | WorldParts.Applications, ClientScenario.Draw, ClientScenario.RunEtcdClients, CoveragePoints.OfEtcd);
+        new(
+            "etcd",
+            12,
+            UsualParts | WorldParts.Applications,
+            ClientScenario.Draw,
+            ClientScenario.RunEtcdClients,
+            CoveragePoints.OfEtcd
+        );
 
     public static IReadOnlyList<Scenario> All { get; } = [Cluster, Deployment, Healing, Leases, Backups, Client, Etcd];
 
@@ -56,7 +109,10 @@ internal sealed record Scenario(
         return Parts.HasFlag(fault.Needs);
     }
 
-    /// <summary>The profile of a seed. Some seeds add one more fault from the whole list, so that faults and clients meet that nobody has combined.</summary>
+    /// <summary>
+    /// The profile of a seed. Some seeds add one more fault from the whole list, so that faults and clients meet that
+    /// nobody has combined.
+    /// </summary>
     public FaultProfile Draw(ulong seed)
     {
         FaultProfile profile = DrawUsual(seed);

@@ -7,13 +7,19 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>What the clients of a run with services share. A client is an async method that runs outside the machines, on a perfect clock.</summary>
+/// <summary>
+/// What the clients of a run with services share. A client is an async method that runs outside the machines, on a
+/// perfect clock.
+/// </summary>
 internal sealed class ClientContext(SimulatedWorld world)
 {
     /// <summary>How long a well-behaved client may wait for a response in a calm run, in milliseconds.</summary>
     public const int MaxLatencyMs = 1_000;
 
-    private readonly VirtualScheduler _scheduler = new(new WorldClock(world.Events), new RandomStream(world.Seed, "clients' threads"));
+    private readonly VirtualScheduler _scheduler = new(
+        new WorldClock(world.Events),
+        new RandomStream(world.Seed, "clients' threads")
+    );
     private int _running;
 
     public SimulatedWorld World => world;
@@ -39,12 +45,13 @@ internal sealed class ClientContext(SimulatedWorld world)
 
     public RandomStream RandomFor(string name) => new(world.Seed, name);
 
-    public void Start(Func<Task> client) => _scheduler.Start(async () =>
-    {
-        _running++;
-        await client();
-        _running--;
-    });
+    public void Start(Func<Task> client) =>
+        _scheduler.Start(async () =>
+        {
+            _running++;
+            await client();
+            _running--;
+        });
 
     public Task DelayAsync(long delayMs) => Task.Delay(TimeSpan.FromMilliseconds(delayMs), Time);
 
@@ -55,7 +62,10 @@ internal sealed class ClientContext(SimulatedWorld world)
     public bool Expect(string what, Problem? problem, long dueMs)
     {
         SimAssert.That(!IsCalm || problem is null, $"{what} of a well-behaved client fails: {problem?.Detail}");
-        SimAssert.That(!IsCalm || NowMs - dueMs <= MaxLatencyMs, $"{what} of a well-behaved client takes {NowMs - dueMs} ms");
+        SimAssert.That(
+            !IsCalm || NowMs - dueMs <= MaxLatencyMs,
+            $"{what} of a well-behaved client takes {NowMs - dueMs} ms"
+        );
         world.Coverage.Hit("well-behaved client served beside hostile ones", IsCalm ? 1 : 0);
         return problem is null;
     }

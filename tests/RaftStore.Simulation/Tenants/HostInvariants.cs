@@ -12,19 +12,26 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>I17: the memory that a process holds for its clients is counted, stays within its budget, and is free again once they have left. No
-/// client holds up the event loop, and no other process holds up stale reads.</summary>
+/// <summary>
+/// I17: the memory that a process holds for its clients is counted, stays within its budget, and is free again once
+/// they have left. No client holds up the event loop, and no other process holds up stale reads.
+/// </summary>
 internal static class HostInvariants
 {
     /// <summary>The least memory of an open watch, in bytes.</summary>
     private const int WatchBytes = 2 << 10;
 
-    /// <summary>The most range checks during one hold of a store's lock: a search in a tree for each key of a reader's batch.</summary>
+    /// <summary>
+    /// The most range checks during one hold of a store's lock: a search in a tree for each key of a reader's batch.
+    /// </summary>
     private const int MaxChecksPerHold = 64 * VersionStore.ReadBatch;
 
     private const int StaleReadEveryMs = 100;
 
-    /// <summary>A process notices within this many election timeouts that it is alone. A learner, or a node with a full disk, needs three.</summary>
+    /// <summary>
+    /// A process notices within this many election timeouts that it is alone. A learner, or a node with a full disk,
+    /// needs three.
+    /// </summary>
     private const int StaleReadTimeouts = 4;
 
     /// <summary>Checks a running process at any time.</summary>
@@ -35,48 +42,81 @@ internal static class HostInvariants
         long watches = 0;
 
         // A session that is ending still lists the watches that have already released their memory.
-        foreach (EtcdWatcher watch in host.Sessions.SelectMany(session => session.Watches).Where(watch => !watch.IsEnded))
+        foreach (
+            EtcdWatcher watch in host.Sessions.SelectMany(session => session.Watches).Where(watch => !watch.IsEnded)
+        )
         {
             unsent.UnionWith(watch.Unsent?.SelectMany(message => message.Changes) ?? []);
             watches++;
         }
 
-        long heldBytes = (watches * WatchBytes) + WatchedChange.MemoryOf(unsent.Count, unsent.Sum(change => change.Bytes));
+        long heldBytes =
+            (watches * WatchBytes) + WatchedChange.MemoryOf(unsent.Count, unsent.Sum(change => change.Bytes));
         long permittedBytes = budget.Responses.UsedBytes + budget.Watches.UsedBytes + budget.Streams.UsedBytes;
-        SimAssert.That(heldBytes <= permittedBytes, $"{host.Id} holds {heldBytes} bytes for {watches} watches, but has permits for only {permittedBytes}");
-        SimAssert.That(permittedBytes + host.Watches.BacklogBytes <= budget.TotalBytes - budget.MaxStoreBytes,
-            $"{host.Id} has permits for {permittedBytes} bytes and a backlog of {host.Watches.BacklogBytes}, but its budget is {budget.TotalBytes}");
+        SimAssert.That(
+            heldBytes <= permittedBytes,
+            $"{host.Id} holds {heldBytes} bytes for {watches} watches, but has permits for only {permittedBytes}"
+        );
+        SimAssert.That(
+            permittedBytes + host.Watches.BacklogBytes <= budget.TotalBytes - budget.MaxStoreBytes,
+            $"{host.Id} has permits for {permittedBytes} bytes and a backlog of {host.Watches.BacklogBytes}, but its budget is {budget.TotalBytes}"
+        );
     }
 
     /// <summary>Checks all stores of the run. A store's event loop waits while its lock is held.</summary>
-    public static void CheckLocks() => SimAssert.That(LockMeter.MostChecks <= MaxChecksPerHold,
-        $"a store's lock is held for {LockMeter.MostChecks} range checks, but the limit is {MaxChecksPerHold}");
+    public static void CheckLocks() =>
+        SimAssert.That(
+            LockMeter.MostChecks <= MaxChecksPerHold,
+            $"a store's lock is held for {LockMeter.MostChecks} range checks, but the limit is {MaxChecksPerHold}"
+        );
 
-    /// <summary>Sends stale reads as long as the process runs. Without a leader, it may refuse them only until it has noticed that it is alone, or while it
-    /// cannot know who may read.</summary>
+    /// <summary>
+    /// Sends stale reads as long as the process runs. Without a leader, it may refuse them only until it has noticed
+    /// that it is alone, or while it cannot know who may read.
+    /// </summary>
     public static async Task ReadStaleAsync(SimulatedHost host)
     {
         ServiceCallContext call = new(new Caller(0, null, IPAddress.Loopback), RequiredPermission.Keys);
-        for (int refusedMs = 0; refusedMs <= StaleReadTimeouts * host.Settings.MaxElectionTimeoutMs; await host.DelayAsync(StaleReadEveryMs))
+        for (
+            int refusedMs = 0;
+            refusedMs <= StaleReadTimeouts * host.Settings.MaxElectionTimeoutMs;
+            await host.DelayAsync(StaleReadEveryMs)
+        )
         {
             using ReadOutcome read = await host.Store.ReadAsync(call, new ReadConstraints(IsStale: true));
-            bool mustServe = host.StartedReplica is { Status.Leader.IsNone: true, View: not null } && !host.IsNewMember
-                && host.Permissions.Rules is { } rules && (rules.IsEnabled || !rules.Accounts.Any());
+            bool mustServe =
+                host.StartedReplica is { Status.Leader.IsNone: true, View: not null }
+                && !host.IsNewMember
+                && host.Permissions.Rules is { } rules
+                && (rules.IsEnabled || !rules.Accounts.Any());
             refusedMs = mustServe && read.Problem?.Type == ProblemType.NotCaughtUp ? refusedMs + StaleReadEveryMs : 0;
         }
 
-        throw new SimulationFailureException($"{host.Id}, a {(host.IsReadReplica ? "read replica" : "member")} without a leader, keeps refusing stale reads");
+        throw new SimulationFailureException(
+            $"{host.Id}, a {(host.IsReadReplica ? "read replica" : "member")} without a leader, keeps refusing stale reads"
+        );
     }
 
     /// <summary>Checks a process that has no clients any more.</summary>
     public static void CheckIdle(SimulatedHost host)
     {
         MemoryBudget budget = host.Budget;
-        (long, long, long, long) bytes = (budget.Responses.UsedBytes, budget.Watches.UsedBytes, budget.Streams.UsedBytes, host.Watches.BacklogBytes);
-        SimAssert.That(bytes == default, $"{host.Id} has no clients, but counts {bytes} bytes for responses, history, streams and the backlog");
+        (long, long, long, long) bytes = (
+            budget.Responses.UsedBytes,
+            budget.Watches.UsedBytes,
+            budget.Streams.UsedBytes,
+            host.Watches.BacklogBytes
+        );
+        SimAssert.That(
+            bytes == default,
+            $"{host.Id} has no clients, but counts {bytes} bytes for responses, history, streams and the backlog"
+        );
         foreach (PriorityLevel level in host.Fairness.Levels)
         {
-            SimAssert.That(level.Load is { UsedSeats: 0, Waiting: 0 }, $"{host.Id} has no clients, but its queue for {level.Name} reports {level.Load}");
+            SimAssert.That(
+                level.Load is { UsedSeats: 0, Waiting: 0 },
+                $"{host.Id} has no clients, but its queue for {level.Name} reports {level.Load}"
+            );
         }
     }
 }

@@ -6,7 +6,9 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>A well-behaved client that reads and writes a few keys, one request at a time. Its history must be linearizable.</summary>
+/// <summary>
+/// A well-behaved client that reads and writes a few keys, one request at a time. Its history must be linearizable.
+/// </summary>
 internal sealed class KeyClient(ClientContext context, ServiceClient client, ClientHistory history, int number)
 {
     private readonly RandomStream _random = context.RandomFor($"key client {number}");
@@ -44,9 +46,13 @@ internal sealed class KeyClient(ClientContext context, ServiceClient client, Cli
         // Some values are too long for a watch to take without a permit.
         string value = $"value {++_values} of {number}".PadRight(_random.OneIn(20) ? 3000 : 0, '.');
         SimulatedRequest request = isDelete ? SimulatedRequest.Delete(key) : SimulatedRequest.Put(key, value);
-        (KvResult result, Problem? problem) = await (isDelete
-            ? client.WriteAsync((host, call) => host.Store.WriteAsync(call, new DeleteCommand(Encoding.ASCII.GetBytes(key))))
-            : client.PutAsync(key, Encoding.ASCII.GetBytes(value)));
+        (KvResult result, Problem? problem) = await (
+            isDelete
+                ? client.WriteAsync(
+                    (host, call) => host.Store.WriteAsync(call, new DeleteCommand(Encoding.ASCII.GetBytes(key)))
+                )
+                : client.PutAsync(key, Encoding.ASCII.GetBytes(value))
+        );
         if (context.Expect("a write", problem, sentMs))
         {
             history.Written(number, sentAt, request, result);

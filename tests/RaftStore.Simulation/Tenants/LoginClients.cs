@@ -4,8 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>A fleet of well-behaved clients that share one user. Each logs in and reads a key. Several share an address, and one of them still has an old
-/// password.</summary>
+/// <summary>
+/// A fleet of well-behaved clients that share one user. Each logs in and reads a key. Several share an address, and one
+/// of them still has an old password.
+/// </summary>
 internal sealed class LoginClients(ClientContext context)
 {
     public const string User = "fleet";
@@ -53,7 +55,11 @@ internal sealed class LoginClients(ClientContext context)
 
     private async Task RepeatOldPasswordAsync()
     {
-        for (ServiceClient client = new(context, User, FirstAddress, seed: -1); !context.IsEnding; await context.DelayAsync(100))
+        for (
+            ServiceClient client = new(context, User, FirstAddress, seed: -1);
+            !context.IsEnding;
+            await context.DelayAsync(100)
+        )
         {
             Problem? problem = await client.LogInAsync("an old password");
             SimAssert.That(problem is not null, "a wrong password is accepted");

@@ -5,7 +5,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>The clients of a run with services: an administrator, well-behaved clients of several kinds, and hostile tenants.</summary>
+/// <summary>
+/// The clients of a run with services: an administrator, well-behaved clients of several kinds, and hostile tenants.
+/// </summary>
 internal sealed class ServiceWorkload
 {
     private const string Modest = "modest";
@@ -21,7 +23,9 @@ internal sealed class ServiceWorkload
     private readonly LeaseClients _leases;
     private readonly HostileTenant[] _tenants;
 
-    /// <param name="workload">Has no clients of its own in this run. It records the requests, and checks their history.</param>
+    /// <param name="workload">
+    /// Has no clients of its own in this run. It records the requests, and checks their history.
+    /// </param>
     public ServiceWorkload(SimulatedWorld world, Workload workload)
     {
         _context = new ClientContext(world);
@@ -29,10 +33,17 @@ internal sealed class ServiceWorkload
         _administrator = new Administrator(_context);
         _modest = new ServiceClient(_context, Modest, address: 3);
         _leases = new LeaseClients(_context, _modest);
-        _tenants = [.. Enumerable.Range(1, _context.Profile.HostileTenants).Select(number => new HostileTenant(_context, _leases, number))];
+        _tenants =
+        [
+            .. Enumerable
+                .Range(1, _context.Profile.HostileTenants)
+                .Select(number => new HostileTenant(_context, _leases, number)),
+        ];
     }
 
-    /// <summary>True once every client has finished. The well-behaved ones must have succeeded after the faults ended.</summary>
+    /// <summary>
+    /// True once every client has finished. The well-behaved ones must have succeeded after the faults ended.
+    /// </summary>
     public bool IsFinished => _context.IsIdle;
 
     private SimulatedWorld World => _context.World;
@@ -56,7 +67,9 @@ internal sealed class ServiceWorkload
         }
 
         _context.Start(new WatchClient(_context, _modest, ["key", "key3", "own/"], isPrompt: true).RunAsync);
-        _context.Start(new WatchClient(_context, _administrator.Root, ["key", _tenants[0].Prefix], isPrompt: false).RunAsync);
+        _context.Start(
+            new WatchClient(_context, _administrator.Root, ["key", _tenants[0].Prefix], isPrompt: false).RunAsync
+        );
         _context.Start(new HistoryClient(_context, _modest).RunAsync);
         _context.Start(_administrator.CompactAsync);
         _context.Start(MonitorAsync);
@@ -76,7 +89,10 @@ internal sealed class ServiceWorkload
         foreach (SimulatedHost host in Hosts)
         {
             HostInvariants.CheckIdle(host);
-            World.Coverage.Hit("request waited in a queue of the services", host.Fairness.Levels.Sum(level => level.Load.Queued));
+            World.Coverage.Hit(
+                "request waited in a queue of the services",
+                host.Fairness.Levels.Sum(level => level.Load.Queued)
+            );
         }
     }
 
@@ -115,7 +131,10 @@ internal sealed class ServiceWorkload
             foreach (SimulatedHost host in Hosts)
             {
                 HostInvariants.Check(host);
-                SimAssert.That(!_context.IsCalm || host.StartedReplica.Status.Term == term, $"the clients alone have caused an election on {host.Id}");
+                SimAssert.That(
+                    !_context.IsCalm || host.StartedReplica.Status.Term == term,
+                    $"the clients alone have caused an election on {host.Id}"
+                );
             }
         }
     }

@@ -6,8 +6,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>Keeps a few watches on one stream for a whole run, and now and then resumes them on another. It must get exactly the committed changes, and a
-/// progress notification must never skip one.</summary>
+/// <summary>
+/// Keeps a few watches on one stream for a whole run, and now and then resumes them on another. It must get exactly the
+/// committed changes, and a progress notification must never skip one.
+/// </summary>
 /// <param name="prefixes">The keys of the watches, one prefix each.</param>
 /// <param name="isPrompt">True for a well-behaved client. Otherwise the client pauses between responses.</param>
 internal sealed class WatchClient(ClientContext context, ServiceClient client, string[] prefixes, bool isPrompt)
@@ -27,14 +29,23 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     private (long SentMs, long Revision)? _progress;
 
     /// <summary>True once the client has every change that was committed when the faults ended.</summary>
-    private bool IsFinished => context.IsEnding && _watches.Min(watch => watch.Revision) >= (_lastRevision ??= context.Reference.View.Revision);
+    private bool IsFinished =>
+        context.IsEnding
+        && _watches.Min(watch => watch.Revision) >= (_lastRevision ??= context.Reference.View.Revision);
 
     public async Task RunAsync()
     {
-        _watches = [.. prefixes.Select((prefix, place) => new Watch(DrawRequest(prefix, id: place + 1)) { Revision = context.Reference.View.Revision })];
+        _watches =
+        [
+            .. prefixes.Select(
+                (prefix, place) =>
+                    new Watch(DrawRequest(prefix, id: place + 1)) { Revision = context.Reference.View.Revision }
+            ),
+        ];
         while (!IsFinished)
         {
-            // Leave out finished watches. They would start at a revision that may never come, and so hold up progress notifications.
+            // Leave out finished watches. They would start at a revision that may never come, and so hold up progress
+            // notifications.
             _watches = Array.FindAll(_watches, watch => !(watch.Revision >= _lastRevision));
             WatchConnection connection = client.Watch(isGrpc: false);
             await FollowAsync(connection);
@@ -45,18 +56,32 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     }
 
     private static string Describe(IEnumerable<(ReadOnlyMemory<byte> Key, long Revision)> changes) =>
-        string.Join(", ", changes.Take(10).Select(change => $"{Encoding.ASCII.GetString(change.Key.Span)}@{change.Revision}"));
+        string.Join(
+            ", ",
+            changes.Take(10).Select(change => $"{Encoding.ASCII.GetString(change.Key.Span)}@{change.Revision}")
+        );
 
-    private static bool IsSame(KeyValue? got, KvItem? expected) => got is null || expected is not { } item ? got is null && expected is null
-        : got.Key.Span.SequenceEqual(item.Key.Span) && got.Value.Span.SequenceEqual(item.Value.Span)
-            && (got.ModRevision, got.Version) == (item.ModRevision, item.Version);
+    private static bool IsSame(KeyValue? got, KvItem? expected) =>
+        got is null || expected is not { } item
+            ? got is null && expected is null
+            : got.Key.Span.SequenceEqual(item.Key.Span)
+                && got.Value.Span.SequenceEqual(item.Value.Span)
+                && (got.ModRevision, got.Version) == (item.ModRevision, item.Version);
 
     private WatchCreateRequest DrawRequest(string prefix, long id)
     {
         KeyRange keys = KeyRange.Prefix(Encoding.ASCII.GetBytes(prefix));
         List<FilterType>? filters = _random.OneIn(4) ? [(FilterType)_random.Below(2)] : null;
         (bool wantsPrevious, bool wantsProgress) = (_random.OneIn(2), _random.OneIn(2));
-        return new() { Key = keys.Start, RangeEnd = keys.End!.Value, WatchId = id, Filters = filters, PrevKv = wantsPrevious, ProgressNotify = wantsProgress };
+        return new()
+        {
+            Key = keys.Start,
+            RangeEnd = keys.End!.Value,
+            WatchId = id,
+            Filters = filters,
+            PrevKv = wantsPrevious,
+            ProgressNotify = wantsProgress,
+        };
     }
 
     private async Task FollowAsync(WatchConnection connection)
@@ -64,16 +89,28 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         foreach (Watch watch in _watches)
         {
             watch.IsCreated = false;
-            connection.Send(new WatchRequest { CreateRequest = watch.Request with { StartRevision = watch.Revision + 1 } });
+            connection.Send(
+                new WatchRequest { CreateRequest = watch.Request with { StartRevision = watch.Revision + 1 } }
+            );
         }
 
         (_progress, _hasCaughtUp) = (null, false);
         long leaveMs = context.NowMs + _random.Between(0, 6_000);
-        for (long askMs = context.NowMs; !IsFinished && !connection.IsClosed && context.NowMs < leaveMs && !(context.NowMs - _progress?.SentMs > TimeoutMs);)
+        for (
+            long askMs = context.NowMs;
+            !IsFinished
+                && !connection.IsClosed
+                && context.NowMs < leaveMs
+                && !(context.NowMs - _progress?.SentMs > TimeoutMs);
+
+        )
         {
             if (_progress is null && context.NowMs >= askMs)
             {
-                (_progress, askMs) = ((context.NowMs, context.Reference.View.Revision), context.NowMs + ProgressEveryMs);
+                (_progress, askMs) = (
+                    (context.NowMs, context.Reference.View.Revision),
+                    context.NowMs + ProgressEveryMs
+                );
                 connection.Send(new WatchRequest { ProgressRequest = new() });
             }
 
@@ -83,7 +120,10 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
             }
 
             long waitedMs = context.NowMs - _progress?.SentMs ?? 0;
-            ExpectProgress(waitedMs <= ClientContext.MaxLatencyMs, $"has waited {waitedMs} ms for a progress notification");
+            ExpectProgress(
+                waitedMs <= ClientContext.MaxLatencyMs,
+                $"has waited {waitedMs} ms for a progress notification"
+            );
             if (!isPrompt && !context.IsEnding && _random.OneIn(100))
             {
                 await context.DelayAsync(_random.Between(0, 3_000));
@@ -99,7 +139,10 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         context.World.Trace.Note(revision);
         if (response.Canceled)
         {
-            ExpectProgress(response.CompactRevision > 0 && !_hasCaughtUp, $"loses a watch: {response.CancelReason ?? "its revision is compacted"}");
+            ExpectProgress(
+                response.CompactRevision > 0 && !_hasCaughtUp,
+                $"loses a watch: {response.CancelReason ?? "its revision is compacted"}"
+            );
             SkipCompacted(watch, response.CompactRevision, host);
         }
         else if (response.Created)
@@ -109,7 +152,10 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         else if (response.Events is { } events)
         {
             Advance(watch!, events[^1].Kv!.ModRevision, events, host);
-            context.World.Coverage.Hit("watch continued on another node", _host is not null && _host.Machine != host.Machine ? 1 : 0);
+            context.World.Coverage.Hit(
+                "watch continued on another node",
+                _host is not null && _host.Machine != host.Machine ? 1 : 0
+            );
             _host = host;
         }
         else if (watch is not null)
@@ -118,7 +164,10 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         }
         else
         {
-            ExpectProgress(revision >= _progress?.Revision, $"is notified of revision {revision}, but asked after {_progress?.Revision} was committed");
+            ExpectProgress(
+                revision >= _progress?.Revision,
+                $"is notified of revision {revision}, but asked after {_progress?.Revision} was committed"
+            );
             Array.ForEach(Array.FindAll(_watches, one => one.IsCreated), one => Advance(one, revision, [], host));
             context.World.Coverage.Hit("progress request served");
             (_progress, _hasCaughtUp) = (null, true);
@@ -133,8 +182,10 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         {
             // A snapshot lacks the changes of its oldest revision.
             long oldest = context.Reference.View.WatchableRevision + 1;
-            SimAssert.That(resumeAt <= oldest && resumeAt > watch.Revision + 1,
-                $"{host.Id} tells a watch at revision {watch.Revision} to resume at {resumeAt}, but history begins at {oldest}");
+            SimAssert.That(
+                resumeAt <= oldest && resumeAt > watch.Revision + 1,
+                $"{host.Id} tells a watch at revision {watch.Revision} to resume at {resumeAt}, but history begins at {oldest}"
+            );
             context.World.Coverage.Hit("watch ended as compacted");
             watch.Revision = resumeAt - 1;
         }
@@ -144,20 +195,42 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     private void Advance(Watch watch, long upTo, List<Event> events, SimulatedHost host)
     {
         KeyRange keys = KeyRange.Between(watch.Request.Key, watch.Request.RangeEnd);
-        WatchedChange[] expected = [.. context.Reference.Changes(watch.Revision, upTo).Where(change => keys.Contains(change.Item.Key.Span)
-            && watch.Request.Filters?.Contains(change.Item.Version == 0 ? FilterType.Nodelete : FilterType.Noput) != true)];
+        WatchedChange[] expected =
+        [
+            .. context
+                .Reference.Changes(watch.Revision, upTo)
+                .Where(change =>
+                    keys.Contains(change.Item.Key.Span)
+                    && watch.Request.Filters?.Contains(
+                        change.Item.Version == 0 ? FilterType.Nodelete : FilterType.Noput
+                    ) != true
+                ),
+        ];
 
         // At or below the compacted revision, the previous value of a key may no longer be available.
-        bool areSame = upTo >= watch.Revision && events.Count == expected.Length && events.Zip(expected).All(pair => IsSame(pair.First.Kv, pair.Second.Item)
-            && (IsSame(pair.First.PrevKv, watch.Request.PrevKv ? pair.Second.Previous : null)
-                || pair.Second.Item.ModRevision <= context.Reference.View.CompactedRevision));
-        SimAssert.That(areSame, $"{host.Id} takes a watch from revision {watch.Revision} to {upTo} with "
-            + $"[{Describe(events.Select(one => (one.Kv!.Key, one.Kv.ModRevision)))}], but the changes are "
-            + $"[{Describe(expected.Select(one => (one.Item.Key, one.Item.ModRevision)))}]");
+        bool areSame =
+            upTo >= watch.Revision
+            && events.Count == expected.Length
+            && events
+                .Zip(expected)
+                .All(pair =>
+                    IsSame(pair.First.Kv, pair.Second.Item)
+                    && (
+                        IsSame(pair.First.PrevKv, watch.Request.PrevKv ? pair.Second.Previous : null)
+                        || pair.Second.Item.ModRevision <= context.Reference.View.CompactedRevision
+                    )
+                );
+        SimAssert.That(
+            areSame,
+            $"{host.Id} takes a watch from revision {watch.Revision} to {upTo} with "
+                + $"[{Describe(events.Select(one => (one.Kv!.Key, one.Kv.ModRevision)))}], but the changes are "
+                + $"[{Describe(expected.Select(one => (one.Item.Key, one.Item.ModRevision)))}]"
+        );
         watch.Revision = upTo;
     }
 
-    private void ExpectProgress(bool holds, string failure) => SimAssert.That(holds || !isPrompt || !context.IsCalm, $"a well-behaved watcher {failure}");
+    private void ExpectProgress(bool holds, string failure) =>
+        SimAssert.That(holds || !isPrompt || !context.IsCalm, $"a well-behaved watcher {failure}");
 
     private sealed class Watch(WatchCreateRequest request)
     {

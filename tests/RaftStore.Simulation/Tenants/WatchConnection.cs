@@ -9,16 +9,23 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>Both ends of a connection that carries one of the product's <see cref="WatchSession"/>s. As with TCP, the server's writes wait while the client
-/// does not read.</summary>
+/// <summary>
+/// Both ends of a connection that carries one of the product's <see cref="WatchSession"/>s. As with TCP, the server's
+/// writes wait while the client does not read.
+/// </summary>
 /// <param name="host">The server; null if the connection will be refused.</param>
 internal sealed class WatchConnection(ClientContext context, SimulatedHost? host, bool isGrpc)
-    : IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>, IEvictable
+    : IAsyncStreamReader<WatchRequest>,
+        IServerStreamWriter<WatchResponse>,
+        IEvictable
 {
     private const int WindowBytes = 64 << 10;
     private const int EventBytes = 32;
 
-    private static readonly Problem Evicted = new(ProblemType.Overloaded, "The server has closed the connection to free its memory.");
+    private static readonly Problem Evicted = new(
+        ProblemType.Overloaded,
+        "The server has closed the connection to free its memory."
+    );
 
     private readonly Queue<WatchRequest> _requests = new();
     private readonly Queue<(WatchResponse Response, long Bytes)> _responses = new();
@@ -88,7 +95,13 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
     public async ValueTask<(bool, Problem?)> ServeAsync(SimulatedHost server, ServiceCallContext call)
     {
         using CancellationTokenSource closed = new();
-        await using WatchSession session = new(server, server.Store, server.Watches, new WatchCall(call, this, isGrpc, closed.Token), this);
+        await using WatchSession session = new(
+            server,
+            server.Store,
+            server.Watches,
+            new WatchCall(call, this, isGrpc, closed.Token),
+            this
+        );
         server.Sessions.Add(session);
         Client = ClientId.Of(call.Caller);
         _cancel = closed.Cancel;
@@ -124,8 +137,15 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
 
     public async Task WriteAsync(WatchResponse message, CancellationToken cancellationToken)
     {
-        long bytes = EventBytes + (message.EncodedEvents?.Sum(encoded => encoded.Length)
-            ?? message.Events?.Sum(change => EventBytes + change.Kv!.Value.Length + (change.PrevKv?.Value.Length ?? 0)) ?? 0);
+        long bytes =
+            EventBytes
+            + (
+                message.EncodedEvents?.Sum(encoded => encoded.Length)
+                ?? message.Events?.Sum(change =>
+                    EventBytes + change.Kv!.Value.Length + (change.PrevKv?.Value.Length ?? 0)
+                )
+                ?? 0
+            );
         _unflushed.Add((message, bytes));
         _writtenBytes += bytes;
         if (WriteOptions?.Flags == WriteFlags.BufferHint)
@@ -136,7 +156,10 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
         _unflushed.ForEach(_responses.Enqueue);
         _unflushed.Clear();
         Notify();
-        context.World.Coverage.Hit("server waited for a client that did not read", _writtenBytes - SentBytes > WindowBytes ? 1 : 0);
+        context.World.Coverage.Hit(
+            "server waited for a client that did not read",
+            _writtenBytes - SentBytes > WindowBytes ? 1 : 0
+        );
         await WaitAsync(() => _writtenBytes - SentBytes <= WindowBytes, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
     }

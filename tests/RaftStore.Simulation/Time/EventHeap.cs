@@ -2,16 +2,21 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Simulation.Time;
 
-/// <summary>Future events, ordered by virtual time. Events at the same time come in random order, so that a run does not depend on the order in which they
-/// were scheduled.</summary>
+/// <summary>
+/// Future events, ordered by virtual time. Events at the same time come in random order, so that a run does not depend
+/// on the order in which they were scheduled.
+/// </summary>
 public sealed class EventHeap
 {
-    /// <summary>Four children per node: the heap is half as deep as a binary heap, and siblings are adjacent in memory.</summary>
+    /// <summary>
+    /// Four children per node: the heap is half as deep as a binary heap, and siblings are adjacent in memory.
+    /// </summary>
     private const int Children = 4;
 
     private readonly RandomStream _tieBreaks;
 
-    // The events' delegates are stored in a separate array. Heap entries hold no object references, so moving an entry needs no GC write barrier.
+    // The events' delegates are stored in a separate array. Heap entries hold no object references, so moving an entry
+    // needs no GC write barrier.
     private ScheduledEvent[] _heap = new ScheduledEvent[64];
     private Action?[] _happenings = new Action?[64];
     private int[] _freePlaces = new int[64];

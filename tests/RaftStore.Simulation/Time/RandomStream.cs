@@ -1,7 +1,10 @@
 namespace RaftStore.Simulation.Time;
 
-/// <summary>A stream of pseudo-random numbers that depends only on a seed and a name, so that one subsystem's draws never affect another's. The algorithm is
-/// SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", OOPSLA 2014).</summary>
+/// <summary>
+/// A stream of pseudo-random numbers that depends only on a seed and a name, so that one subsystem's draws never affect
+/// another's. The algorithm is SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators",
+/// OOPSLA 2014).
+/// </summary>
 public sealed class RandomStream
 {
     private ulong _state;
@@ -33,7 +36,9 @@ public sealed class RandomStream
     /// <summary>A number from <paramref name="least"/> to <paramref name="most"/>, both inclusive.</summary>
     public long Between(long least, long most) => least + (long)(NextBits() % (ulong)(most - least + 1));
 
-    /// <summary>Returns true with a probability of 1 in <paramref name="oneIn"/>. Always returns false if the argument is 0.</summary>
+    /// <summary>
+    /// Returns true with a probability of 1 in <paramref name="oneIn"/>. Always returns false if the argument is 0.
+    /// </summary>
     public bool OneIn(int oneIn) => oneIn > 0 && Below(oneIn) == 0;
 
     /// <summary>True with a probability in parts per thousand.</summary>

@@ -2,15 +2,21 @@ using System.Runtime.ExceptionServices;
 
 namespace RaftStore.Simulation.Time;
 
-/// <summary>Runs async code in a simulation, in place of the thread pool. Every continuation becomes an event, after a short random delay. A run fails if a
-/// continuation reaches a real thread, because the seed would then not replay.</summary>
-/// <param name="time">Schedules the events. If it drops them, as the clock of an ended process does, the code never resumes.</param>
+/// <summary>
+/// Runs async code in a simulation, in place of the thread pool. Every continuation becomes an event, after a short
+/// random delay. A run fails if a continuation reaches a real thread, because the seed would then not replay.
+/// </summary>
+/// <param name="time">
+/// Schedules the events. If it drops them, as the clock of an ended process does, the code never resumes.
+/// </param>
 /// <param name="random">Draws the delays.</param>
 internal sealed class VirtualScheduler(VirtualTimeProvider time, RandomStream random) : SynchronizationContext
 {
     private const long MaxSwitchUs = 50;
 
-    /// <summary>Flows with the code that a scheduler has started. The runtime reports every thread that resumes such code.</summary>
+    /// <summary>
+    /// Flows with the code that a scheduler has started. The runtime reports every thread that resumes such code.
+    /// </summary>
     private static readonly AsyncLocal<VirtualScheduler?> Owner = new(change => change.CurrentValue?.IsOnOwnThread());
 
     private readonly int _thread = Environment.CurrentManagedThreadId;

@@ -13,7 +13,8 @@ public abstract class VirtualTimeProvider : TimeProvider
     public abstract void After(long delayUs, Action action);
 
     /// <inheritdoc/>
-    public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch.AddSeconds(1).AddMicroseconds(GetTimestamp());
+    public override DateTimeOffset GetUtcNow() =>
+        DateTimeOffset.UnixEpoch.AddSeconds(1).AddMicroseconds(GetTimestamp());
 
     /// <inheritdoc/>
     public sealed override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>Counts how often a run reached each coverage point. A coverage point that no run reaches indicates a gap in the tests.</summary>
+/// <summary>
+/// Counts how often a run reached each coverage point. A coverage point that no run reaches indicates a gap in the
+/// tests.
+/// </summary>
 internal sealed class CoverageCounters
 {
     private readonly Dictionary<string, long> _hits = [];

@@ -5,12 +5,20 @@ internal static class IdentifierFormatter
 {
     /// <summary>The unit suffixes of identifiers, and how each is printed. Longer suffixes come first.</summary>
     private static readonly (string Name, string Unit)[] Units =
-        [("per mille", " of 1000"), ("percent", " %"), ("bytes", " bytes"), ("ms", " ms"), ("us", " µs")];
+    [
+        ("per mille", " of 1000"),
+        ("percent", " %"),
+        ("bytes", " bytes"),
+        ("ms", " ms"),
+        ("us", " µs"),
+    ];
 
     /// <summary><c>NotCaughtUp</c> becomes "not caught up".</summary>
     public static string Of(Enum value) => Split(value.ToString());
 
-    /// <summary>A setting with its unit after the number: <c>CompactEveryMs</c> with 300 becomes "compact every 300 ms".</summary>
+    /// <summary>
+    /// A setting with its unit after the number: <c>CompactEveryMs</c> with 300 becomes "compact every 300 ms".
+    /// </summary>
     public static string Of(string setting, long value)
     {
         string name = $" {Split(setting)} ";
@@ -35,7 +43,9 @@ internal static class IdentifierFormatter
         StringBuilder words = new();
         foreach (char letter in name)
         {
-            words.Append(char.IsUpper(letter) && words.Length > 0 && words[^1] != ' ' ? " " : "").Append(char.ToLowerInvariant(letter));
+            words
+                .Append(char.IsUpper(letter) && words.Length > 0 && words[^1] != ' ' ? " " : "")
+                .Append(char.ToLowerInvariant(letter));
         }
 
         return words.ToString();

@@ -2,8 +2,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>Records a run as a hash of all events, and keeps the last trace lines for failure messages. Identical runs have the same hash in any
-/// process.</summary>
+/// <summary>
+/// Records a run as a hash of all events, and keeps the last trace lines for failure messages. Identical runs have the
+/// same hash in any process.
+/// </summary>
 public sealed class Trace(EventHeap events, Action<string>? listener)
 {
     private const int MaxLines = 120;
@@ -36,7 +38,7 @@ public sealed class Trace(EventHeap events, Action<string>? listener)
             Note(letter);
         }
 
-        string timed = $"{events.NowUs / 1000.0,10:F3} ms  {line}";
+        string timed = $"{events.NowUs / 1000.0, 10:F3} ms  {line}";
         listener?.Invoke(timed);
         _lines.Enqueue(timed);
         if (_lines.Count > MaxLines)

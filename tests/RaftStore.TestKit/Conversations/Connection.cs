@@ -6,24 +6,36 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.TestKit.Conversations;
 
-/// <summary>A client's socket, with or without TLS. It carries out the stalls and endings that both versions of HTTP share. Thread-safe.</summary>
+/// <summary>
+/// A client's socket, with or without TLS. It carries out the stalls and endings that both versions of HTTP share.
+/// Thread-safe.
+/// </summary>
 /// <param name="leave">Makes the client leave at once.</param>
 internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave) : IDisposable
 {
-    /// <summary>A connection stops sending or reading after this much. More would cost CPU time, and reach no other code.</summary>
+    /// <summary>
+    /// A connection stops sending or reading after this much. More would cost CPU time, and reach no other code.
+    /// </summary>
     public const int MaxBytes = 4 << 20;
 
     /// <summary>The server's kernel accepts this much even if the server does not read.</summary>
     private const int MaxBytesBeforeFin = 32 << 10;
 
     /// <summary>A small buffer makes the server notice soon that we do not read.</summary>
-    private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, ReceiveBufferSize = 64 << 10 };
+    private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)
+    {
+        NoDelay = true,
+        ReceiveBufferSize = 64 << 10,
+    };
     private readonly CancellationTokenSource _closed = CancellationTokenSource.CreateLinkedTokenSource(leave);
     private readonly SemaphoreSlim _sending = new(1);
     private readonly TaskCompletionSource _readsAgain = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _sentBytes;
 
-    /// <summary>Where the stages <see cref="Stage.Transport"/> and <see cref="Stage.Head"/> stall. The range covers a handshake and some headers.</summary>
+    /// <summary>
+    /// Where the stages <see cref="Stage.Transport"/> and <see cref="Stage.Head"/> stall. The range covers a handshake
+    /// and some headers.
+    /// </summary>
     private int _bytesUntilStall = (int)(plan.Position * plan.Position * (plan.Stage == Stage.Transport ? 1000 : 300));
 
     public Stream Stream { get; private set; } = Stream.Null;
@@ -40,9 +52,14 @@ internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave
         {
             await task;
         }
-        catch (Exception e) when (e is IOException or SocketException or OperationCanceledException or ObjectDisposedException or AuthenticationException)
-        {
-        }
+        catch (Exception e)
+            when (e
+                    is IOException
+                        or SocketException
+                        or OperationCanceledException
+                        or ObjectDisposedException
+                        or AuthenticationException
+            ) { }
     }
 
     /// <param name="trust">Null for no TLS.</param>
@@ -56,8 +73,18 @@ internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave
         {
             SslStream tls = new(Stream);
             Stream = tls;
-            SslApplicationProtocol protocol = plan.UsesHttp1 ? SslApplicationProtocol.Http11 : SslApplicationProtocol.Http2;
-            await tls.AuthenticateAsClientAsync(new() { TargetHost = "localhost", CertificateChainPolicy = trust, ApplicationProtocols = [protocol] }, Closed);
+            SslApplicationProtocol protocol = plan.UsesHttp1
+                ? SslApplicationProtocol.Http11
+                : SslApplicationProtocol.Http2;
+            await tls.AuthenticateAsClientAsync(
+                new()
+                {
+                    TargetHost = "localhost",
+                    CertificateChainPolicy = trust,
+                    ApplicationProtocols = [protocol],
+                },
+                Closed
+            );
         }
     }
 
@@ -92,7 +119,9 @@ internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave
     public async Task PauseAsync(int ms, Task? interruption = null)
     {
         interruption ??= new TaskCompletionSource().Task;
-        await interruption.WaitAsync(TimeSpan.FromMilliseconds(ms), Closed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await interruption
+            .WaitAsync(TimeSpan.FromMilliseconds(ms), Closed)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Closed.ThrowIfCancellationRequested();
     }
 
@@ -122,7 +151,8 @@ internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave
     {
         await _closed.CancelAsync();
 
-        // A FIN waits behind unsent data. Our kernel would then keep the connection alive for minutes, and the server could not know that we have left.
+        // A FIN waits behind unsent data. Our kernel would then keep the connection alive for minutes, and the server
+        // could not know that we have left.
         if (_sentBytes > MaxBytesBeforeFin)
         {
             _socket.Close(timeout: 0);
@@ -140,7 +170,11 @@ internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave
     }
 
     /// <summary>Writes to one layer, and stalls in the midst if the plan says so.</summary>
-    private async ValueTask WriteAsync(Stage layer, ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, CancellationToken, ValueTask> write)
+    private async ValueTask WriteAsync(
+        Stage layer,
+        ReadOnlyMemory<byte> bytes,
+        Func<ReadOnlyMemory<byte>, CancellationToken, ValueTask> write
+    )
     {
         if (layer == plan.Stage)
         {
@@ -160,7 +194,9 @@ internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave
 
     private sealed class TransportStream(Connection connection) : NetworkStream(connection._socket)
     {
-        public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
-            connection.WriteAsync(Stage.Transport, buffer, base.WriteAsync);
+        public override ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer,
+            CancellationToken cancellationToken = default
+        ) => connection.WriteAsync(Stage.Transport, buffer, base.WriteAsync);
     }
 }

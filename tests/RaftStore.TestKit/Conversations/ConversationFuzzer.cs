@@ -4,14 +4,22 @@ using Xunit.Sdk;
 
 namespace RaftStore.TestKit.Conversations;
 
-/// <summary>Holds random conversations with real nodes, in which clients stall and leave around the nodes' timeouts (docs/verification.md).</summary>
-/// <remarks>Independent choices would hardly ever hit a race of microseconds, or exhaust one kind of memory. So this is swarm testing: a wave of connections
-/// inherits most of one <see cref="Plan"/>, and so do their streams. The seed fixes the plans, but not the timing.</remarks>
+/// <summary>
+/// Holds random conversations with real nodes, in which clients stall and leave around the nodes' timeouts
+/// (docs/verification.md).
+/// </summary>
+/// <remarks>
+/// Independent choices would hardly ever hit a race of microseconds, or exhaust one kind of memory. So this is swarm
+/// testing: a wave of connections inherits most of one <see cref="Plan"/>, and so do their streams. The seed fixes the
+/// plans, but not the timing.
+/// </remarks>
 /// <param name="cluster">Processes that were started with <see cref="ServerFlags"/>.</param>
 /// <param name="waves">How many waves run at once.</param>
 public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves, Action<string> print)
 {
-    /// <summary>After each round all clients leave, so that leaks show. A round has room for the longest stall.</summary>
+    /// <summary>
+    /// After each round all clients leave, so that leaks show. A round has room for the longest stall.
+    /// </summary>
     private const double MaxRoundSeconds = 45;
 
     private readonly Target _target = new(cluster);
@@ -38,7 +46,8 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
             {
                 await _target.WriteDataAsync();
 
-                // A node that is short of memory ends most requests early. With small bodies, they last until its other timers fire.
+                // A node that is short of memory ends most requests early. With small bodies, they last until its other
+                // timers fire.
                 int maxPayloadBytes = round % 2 == 0 ? 8000 : int.MaxValue;
                 await RunRoundAsync(random, maxPayloadBytes, duration / rounds);
                 await _oracle.CheckAsync(_target.ReadMetricsAsync);
@@ -47,7 +56,9 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
         }
         catch (XunitException finding)
         {
-            Assert.Fail($"Seed {seed}, after {clock.Elapsed.TotalSeconds:F0} s ({_oracle.Summary}):\n{finding.Message}");
+            Assert.Fail(
+                $"Seed {seed}, after {clock.Elapsed.TotalSeconds:F0} s ({_oracle.Summary}):\n{finding.Message}"
+            );
         }
     }
 
@@ -58,13 +69,19 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
 
         // One node gets most of the waves, so that its memory runs short.
         TestNode favorite = random.Pick(cluster.Nodes);
-        Task[] clients = [.. Enumerable.Range(0, waves).Select(_ => RunWavesAsync(random.Fork(), favorite, maxPayloadBytes, leave.Token))];
+        Task[] clients =
+        [
+            .. Enumerable
+                .Range(0, waves)
+                .Select(_ => RunWavesAsync(random.Fork(), favorite, maxPayloadBytes, leave.Token)),
+        ];
         try
         {
             await Eventually.HoldsAsync(
                 "a request has succeeded in each protocol",
                 () => _oracle.HasFinding || (clock.Elapsed >= duration && _oracle.HasSeenSuccesses),
-                deadline: duration + (3 * Eventually.Deadline));
+                deadline: duration + (3 * Eventually.Deadline)
+            );
         }
         finally
         {
@@ -85,8 +102,15 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
 
             // HTTP/1.1 needs a connection for each concurrent request.
             int connections = shared.UsesHttp1 ? random.Pick(1, 8, 24) : random.Pick(1, 2, 6);
-            await Task.WhenAll(Enumerable.Range(0, connections).Select(_ =>
-                Connection.UntilClosedAsync(ConverseAsync(random.Fork(), node, new Plan(random, shared, variation), leave))));
+            await Task.WhenAll(
+                Enumerable
+                    .Range(0, connections)
+                    .Select(_ =>
+                        Connection.UntilClosedAsync(
+                            ConverseAsync(random.Fork(), node, new Plan(random, shared, variation), leave)
+                        )
+                    )
+            );
         }
     }
 
@@ -112,7 +136,9 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
             return new Http1Conversation(connection, _target.RequestFor(plan), _oracle);
         }
 
-        IEnumerable<Plan> variants = Enumerable.Range(0, random.Pick(0, 0, 2)).Select(_ => new Plan(random, plan, variation: 0.2));
+        IEnumerable<Plan> variants = Enumerable
+            .Range(0, random.Pick(0, 0, 2))
+            .Select(_ => new Plan(random, plan, variation: 0.2));
         return new Http2Conversation(connection, [.. variants.Prepend(plan).Select(_target.RequestFor)], _oracle);
     }
 }

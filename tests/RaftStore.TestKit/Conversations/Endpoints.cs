@@ -5,25 +5,38 @@ using RaftStore.Etcd;
 
 namespace RaftStore.TestKit.Conversations;
 
-/// <summary>An endpoint, with the template of a request. <see cref="Request"/> fills in <c>$n</c>, <c>$value</c> and <c>$timeout</c>, and encodes what is in
-/// angle brackets as base64.</summary>
+/// <summary>
+/// An endpoint, with the template of a request. <see cref="Request"/> fills in <c>$n</c>, <c>$value</c> and
+/// <c>$timeout</c>, and encodes what is in angle brackets as base64.
+/// </summary>
 /// <param name="ToProtobuf">Converts the body of a gRPC method from JSON; null for other endpoints.</param>
-internal sealed record Endpoint(string Method, string Target, string Body, Func<string, byte[]>? ToProtobuf = null, bool IsDuplex = false)
+internal sealed record Endpoint(
+    string Method,
+    string Target,
+    string Body,
+    Func<string, byte[]>? ToProtobuf = null,
+    bool IsDuplex = false
+)
 {
     public bool IsGrpc => ToProtobuf is not null;
 
-    /// <summary>As in etcd, the JSON gateway returns 500 for ordinary errors of locks and elections, such as "no leader". A real failure of theirs still
-    /// shows in the node's log.</summary>
+    /// <summary>
+    /// As in etcd, the JSON gateway returns 500 for ordinary errors of locks and elections, such as "no leader". A real
+    /// failure of theirs still shows in the node's log.
+    /// </summary>
     public bool Returns500ByDesign => Target.Split('/') is [_, "v3" or "v3beta", "lock" or "election", _];
 
     public override string ToString() => $"{Method} {Target}";
 }
 
-/// <summary>A request for every endpoint; a test fails if one is missing. None harms the cluster: they name members and users that do not exist or matter.
+/// <summary>A request for every endpoint; a test fails if one is missing. None harms the cluster: they name members and
+/// users that do not exist or matter.
 /// </summary>
 internal static class Endpoints
 {
-    /// <summary>The lengths of the values of <c>read/0</c>, <c>read/1</c> and so on, which no request changes.</summary>
+    /// <summary>
+    /// The lengths of the values of <c>read/0</c>, <c>read/1</c> and so on, which no request changes.
+    /// </summary>
     public static readonly int[] ValueBytes = [10, 20_000, 200_000, 1_000_000];
 
     /// <summary>Those that anybody can reach.</summary>
@@ -45,11 +58,19 @@ internal static class Endpoints
         Get("/v1/kv/read/$n", "/v1/kv?prefix=read/"),
         Get("/v1/snapshot", "/v1/changes?prefix=write/", "/v1/diff?prefix=write/&from=1s"),
         [.. Http("PUT", "/v1/kv/write/$n?prev=true", "$value"), .. Http("PUT", "/v1/kv?key=write/$n", "$value")],
-        Http("POST", "/v1/txn", """{"success":[{"put":{"key":"<write/$n>","value":"$value"}},{"get":{"key":"<read/$n>"}}]}"""),
+        Http(
+            "POST",
+            "/v1/txn",
+            """{"success":[{"put":{"key":"<write/$n>","value":"$value"}},{"get":{"key":"<read/$n>"}}]}"""
+        ),
         Etcd(EtcdMethods.Range, """{"key":"<read/$n>"}""", "kv/range"),
         Etcd(EtcdMethods.RangeStream, """{"key":"<read/>","range_end":"<read0>"}"""),
         Etcd(EtcdMethods.Put, """{"key":"<write/$n>","value":"$value","prev_kv":true}""", "kv/put"),
-        Etcd(EtcdMethods.Txn, """{"success":[{"request_put":{"key":"<write/$n>","value":"$value"}},{"request_range":{"key":"<read/$n>"}}]}""", "kv/txn"),
+        Etcd(
+            EtcdMethods.Txn,
+            """{"success":[{"request_put":{"key":"<write/$n>","value":"$value"}},{"request_range":{"key":"<read/$n>"}}]}""",
+            "kv/txn"
+        ),
         Etcd(EtcdMethods.Snapshot, "{}", "maintenance/snapshot"),
     ];
 
@@ -59,7 +80,11 @@ internal static class Endpoints
         Http("GET", "/v1/watch?prefix=write/&progress=$timeout"),
         Get("/v1/watch?prefix=read/&from_revision=1", "/v1/kv/read/$n?consistency=stale&min_revision=999999999"),
         Http("POST", "/v1/locks/lock$n", """{"ttl":"3s","wait":"$timeout"}"""),
-        Etcd(EtcdMethods.Watch, """{"create_request":{"key":"<write/>","range_end":"<write0>","prev_kv":true}}""", "watch"),
+        Etcd(
+            EtcdMethods.Watch,
+            """{"create_request":{"key":"<write/>","range_end":"<write0>","prev_kv":true}}""",
+            "watch"
+        ),
         Etcd(EtcdMethods.LeaseKeepAlive, """{"ID":"1$n"}""", "lease/keepalive"),
         Etcd(EtcdMethods.Lock, """{"name":"<lock$n>"}""", "lock/lock"),
         Etcd(EtcdMethods.Campaign, """{"name":"<election>","lease":"1$n","value":"$value"}""", "election/campaign"),
@@ -68,7 +93,14 @@ internal static class Endpoints
 
     private static readonly Endpoint[][] Others =
     [
-        Get("/v1/prefixes", "/v1/prefixes/largest", "/v1/revision", "/v1/deletion?prefix=write/", "/v1/revert?prefix=write/&to=1s", "/v1/quotas"),
+        Get(
+            "/v1/prefixes",
+            "/v1/prefixes/largest",
+            "/v1/revision",
+            "/v1/deletion?prefix=write/",
+            "/v1/revert?prefix=write/&to=1s",
+            "/v1/quotas"
+        ),
         Get("/v1/leases", "/v1/leases/1$n", "/v1/locks", "/v1/locks/lock$n"),
         Get("/v1/backups", "/v1/cluster", "/v1/cluster/settings", "/v1/status", "/v1/events", "/v1/traffic"),
         Get("/metrics", "/openapi.json"),
@@ -104,7 +136,11 @@ internal static class Endpoints
         Etcd(EtcdMethods.DeleteRange, """{"key":"<write/$n>","prev_kv":true}""", "kv/deleterange"),
         Etcd(EtcdMethods.Compact, """{"revision":1}""", "kv/compaction"),
         Etcd(EtcdMethods.Unlock, """{"key":"<lock$n/a>"}""", "lock/unlock"),
-        Etcd(EtcdMethods.Proclaim, """{"leader":{"name":"<election>","key":"<election/a>"},"value":"$value"}""", "election/proclaim"),
+        Etcd(
+            EtcdMethods.Proclaim,
+            """{"leader":{"name":"<election>","key":"<election/a>"},"value":"$value"}""",
+            "election/proclaim"
+        ),
         Etcd(EtcdMethods.Leader, """{"name":"<election>"}""", "election/leader"),
         Etcd(EtcdMethods.Resign, """{"leader":{"name":"<election>","key":"<election/a>"}}""", "election/resign"),
         Etcd(EtcdMethods.LeaseGrant, """{"TTL":2}""", "lease/grant"),
@@ -145,7 +181,10 @@ internal static class Endpoints
 
     public static IEnumerable<Endpoint> All => Groups.SelectMany(group => group).SelectMany(row => row);
 
-    /// <summary>Each group is equally likely, so that the many plain endpoints do not crowd out the few that hold memory or timers.</summary>
+    /// <summary>
+    /// Each group is equally likely, so that the many plain endpoints do not crowd out the few that hold memory or
+    /// timers.
+    /// </summary>
     public static Endpoint Pick(Random random)
     {
         Endpoint[][] group = random.Pick<Endpoint[][]>(Groups);
@@ -153,22 +192,39 @@ internal static class Endpoints
         return random.Pick<Endpoint>(row);
     }
 
-    private static Endpoint[] Get(params string[] targets) => [.. targets.SelectMany(target => Http("GET GET GET HEAD", target))];
+    private static Endpoint[] Get(params string[] targets) =>
+        [.. targets.SelectMany(target => Http("GET GET GET HEAD", target))];
 
     /// <param name="methods">Separated by spaces. One that is repeated is more likely.</param>
     private static Endpoint[] Http(string methods, string target, string body = "") =>
-        [.. methods.Split(' ').Select(method => new Endpoint(method, target, method is "PUT" or "POST" or "PATCH" ? body : ""))];
+        [
+            .. methods
+                .Split(' ')
+                .Select(method => new Endpoint(method, target, method is "PUT" or "POST" or "PATCH" ? body : "")),
+        ];
 
-    /// <summary>A gRPC method and its paths in the JSON gateway. The method is listed three times, or those would outnumber it.</summary>
-    private static Endpoint[] Etcd<TRequest, TResponse>(Method<TRequest, TResponse> method, string json, params string[] paths)
+    /// <summary>
+    /// A gRPC method and its paths in the JSON gateway. The method is listed three times, or those would outnumber it.
+    /// </summary>
+    private static Endpoint[] Etcd<TRequest, TResponse>(
+        Method<TRequest, TResponse> method,
+        string json,
+        params string[] paths
+    )
         where TRequest : class, new()
     {
-        Endpoint grpc = new("POST", method.FullName, json, ToProtobuf<TRequest>, method.Type == MethodType.DuplexStreaming);
+        Endpoint grpc = new(
+            "POST",
+            method.FullName,
+            json,
+            ToProtobuf<TRequest>,
+            method.Type == MethodType.DuplexStreaming
+        );
         IEnumerable<string> targets = paths.SelectMany(path => new[] { $"/v3/{path}", $"/v3beta/{path}" });
         return [grpc, grpc, grpc, .. targets.Select(target => new Endpoint("POST", target, json))];
     }
 
     private static byte[] ToProtobuf<T>(string json)
-        where T : class, new()
-        => EtcdMarshaller<T>.Encode(EtcdJson.Read<T>(Encoding.ASCII.GetBytes(json))[0], new ArrayBufferWriter<byte>());
+        where T : class, new() =>
+        EtcdMarshaller<T>.Encode(EtcdJson.Read<T>(Encoding.ASCII.GetBytes(json))[0], new ArrayBufferWriter<byte>());
 }

@@ -11,7 +11,10 @@ internal interface IConversation
     Task ListenAsync();
 }
 
-/// <summary>Sends a request in HTTP/1.1 according to its plan. Sometimes a whole one comes first, because the server reuses its objects.</summary>
+/// <summary>
+/// Sends a request in HTTP/1.1 according to its plan. Sometimes a whole one comes first, because the server reuses its
+/// objects.
+/// </summary>
 internal sealed class Http1Conversation(Connection connection, Request request, Oracle oracle) : IConversation
 {
     private readonly Plan _plan = request.Plan;
@@ -55,9 +58,15 @@ internal sealed class Http1Conversation(Connection connection, Request request, 
             receivedBytes += length;
             _responded.TrySetResult();
 
-            // No body contains a status line, so there is no need to parse. One that is split between two reads is missed.
+            // No body contains a status line, so there is no need to parse. One that is split between two reads is
+            // missed.
             ReadOnlySpan<byte> bytes = buffer.AsSpan(0, length);
-            oracle.Observe(Protocol.Http1, _plan, isOk: bytes.IndexOf("HTTP/1.1 200"u8) >= 0, isInternalError: bytes.IndexOf("HTTP/1.1 500"u8) >= 0);
+            oracle.Observe(
+                Protocol.Http1,
+                _plan,
+                isOk: bytes.IndexOf("HTTP/1.1 200"u8) >= 0,
+                isInternalError: bytes.IndexOf("HTTP/1.1 500"u8) >= 0
+            );
         }
     }
 
@@ -70,7 +79,11 @@ internal sealed class Http1Conversation(Connection connection, Request request, 
             headers += "transfer-encoding: chunked\r\n";
         }
 
-        return connection.SendAsync(Encoding.ASCII.GetBytes($"{_plan.Endpoint.Method} {request.Target} HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n"));
+        return connection.SendAsync(
+            Encoding.ASCII.GetBytes(
+                $"{_plan.Endpoint.Method} {request.Target} HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n"
+            )
+        );
     }
 
     private async Task SendBodyAsync(ReadOnlyMemory<byte> part, bool ends)

@@ -4,7 +4,10 @@ using System.Net.Security;
 
 namespace RaftStore.TestKit.Conversations;
 
-/// <summary>Opens many streams of HTTP/2, and each follows the plan of its request. It obeys flow control, or the server would just hang up.</summary>
+/// <summary>
+/// Opens many streams of HTTP/2, and each follows the plan of its request. It obeys flow control, or the server would
+/// just hang up.
+/// </summary>
 /// <param name="requests">Each stream sends one of them. The first one's plan also governs the connection.</param>
 internal sealed class Http2Conversation(Connection connection, Request[] requests, Oracle oracle) : IConversation
 {
@@ -25,7 +28,12 @@ internal sealed class Http2Conversation(Connection connection, Request[] request
     public async Task TalkAsync(Random random)
     {
         Plan plan = requests[0].Plan;
-        byte[] preface = [.. Http2Frame.Preface, .. Http2Frame.InitialWindow(plan.WindowBytes), .. Http2Frame.WindowUpdate(0, Connection.MaxBytes)];
+        byte[] preface =
+        [
+            .. Http2Frame.Preface,
+            .. Http2Frame.InitialWindow(plan.WindowBytes),
+            .. Http2Frame.WindowUpdate(0, Connection.MaxBytes),
+        ];
         await connection.SendAsync(preface);
         List<Task> running = [];
         try
@@ -34,7 +42,9 @@ internal sealed class Http2Conversation(Connection connection, Request[] request
             {
                 Exchange stream = new((2 * index) + 1, random.Pick<Request>(requests));
                 await OpenAsync(stream);
-                running.Add(Connection.UntilClosedAsync(FollowPlanAsync(stream, stream.Request.Plan.DrawStallMs(random))));
+                running.Add(
+                    Connection.UntilClosedAsync(FollowPlanAsync(stream, stream.Request.Plan.DrawStallMs(random)))
+                );
             }
         }
         finally
@@ -75,8 +85,11 @@ internal sealed class Http2Conversation(Connection connection, Request[] request
         Request request = stream.Request;
         (string, string)[] headers =
         [
-            (":method", request.Plan.Endpoint.Method), (":scheme", connection.Stream is SslStream ? "https" : "http"),
-            (":path", request.Target), (":authority", "localhost"), .. request.Headers,
+            (":method", request.Plan.Endpoint.Method),
+            (":scheme", connection.Stream is SslStream ? "https" : "http"),
+            (":path", request.Target),
+            (":authority", "localhost"),
+            .. request.Headers,
         ];
         stream.IsSendingOver = request.Body.Length == 0 && request.Plan.Stage != Stage.BodyEnd;
         return connection.SendAsync(Http2Frame.Headers(stream.Id, headers, ends: stream.IsSendingOver));
@@ -88,7 +101,8 @@ internal sealed class Http2Conversation(Connection connection, Request[] request
         int bodyBytes = stream.Request.Body.Length;
         int? offset = plan.StallOffset(bodyBytes);
 
-        // The stall begins now, like most of the server's timers, and ends on time even if flow control holds up the body.
+        // The stall begins now, like most of the server's timers, and ends on time even if flow control holds up the
+        // body.
         Task stall = connection.PauseAsync(stallMs, plan.IsReactive ? _timedOut.Task : null);
         await SendBodyAsync(stream, offset ?? bodyBytes, ends: offset is null, giveUp: stall);
         await stall;
@@ -121,7 +135,9 @@ internal sealed class Http2Conversation(Connection connection, Request[] request
             int length = TakeWindow(stream, upTo - stream.SentBytes, out Task changed);
             if (length > 0)
             {
-                await connection.SendAsync(Http2Frame.Data(stream.Id, stream.Request.Body.AsSpan(stream.SentBytes, length), ends: false));
+                await connection.SendAsync(
+                    Http2Frame.Data(stream.Id, stream.Request.Body.AsSpan(stream.SentBytes, length), ends: false)
+                );
                 stream.SentBytes += length;
             }
             else if (await Task.WhenAny(giveUp, changed) == giveUp)
@@ -207,7 +223,12 @@ internal sealed class Http2Conversation(Connection connection, Request[] request
         }
         else
         {
-            oracle.Observe(Protocol.Http2, plan, isOk: fields is [Status200, ..], isInternalError: fields is [Status500, ..]);
+            oracle.Observe(
+                Protocol.Http2,
+                plan,
+                isOk: fields is [Status200, ..],
+                isInternalError: fields is [Status500, ..]
+            );
         }
     }
 

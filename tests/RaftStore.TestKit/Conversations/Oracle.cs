@@ -8,7 +8,9 @@ internal sealed class Oracle(TestCluster cluster)
 {
     private const string ContainedFailures = "raftstore_contained_failures_total";
 
-    /// <summary>What clients can hold, and how much of it an idle node has. The request that reads the metrics counts too.</summary>
+    /// <summary>
+    /// What clients can hold, and how much of it an idle node has. The request that reads the metrics counts too.
+    /// </summary>
     private static readonly (string Metric, int Max)[] IdleValues =
     [
         ("raftstore_memory_part_bytes{part=\"requests\"}", 0),
@@ -56,36 +58,53 @@ internal sealed class Oracle(TestCluster cluster)
         foreach (TestNode node in cluster.Nodes)
         {
             string[] held = ["It serves no metrics."];
-            await Eventually.HoldsAsync($"{node.Name} has released what its clients held", async () =>
-            {
-                string? metrics = await readMetrics(node);
-                await CheckProcessesAsync();
-                if (metrics is null)
+            await Eventually.HoldsAsync(
+                $"{node.Name} has released what its clients held",
+                async () =>
                 {
-                    return false;
-                }
+                    string? metrics = await readMetrics(node);
+                    await CheckProcessesAsync();
+                    if (metrics is null)
+                    {
+                        return false;
+                    }
 
-                Assert.True(Sum(metrics, ContainedFailures) == 0, $"{node.Name} had to contain a failure.\n{cluster.Logs}");
-                held = [.. IdleValues.Where(idle => Sum(metrics, idle.Metric) > idle.Max).Select(idle => $"{idle.Metric} is {Sum(metrics, idle.Metric)}")];
-                return held.Length == 0;
-            }, () => string.Join('\n', held));
+                    Assert.True(
+                        Sum(metrics, ContainedFailures) == 0,
+                        $"{node.Name} had to contain a failure.\n{cluster.Logs}"
+                    );
+                    held =
+                    [
+                        .. IdleValues
+                            .Where(idle => Sum(metrics, idle.Metric) > idle.Max)
+                            .Select(idle => $"{idle.Metric} is {Sum(metrics, idle.Metric)}"),
+                    ];
+                    return held.Length == 0;
+                },
+                () => string.Join('\n', held)
+            );
         }
     }
 
     /// <summary>The sum over a metric's labels.</summary>
     private static double Sum(string metrics, string name)
     {
-        string[] samples = [.. metrics.Split('\n').Where(line => line.StartsWith(name + ' ') || line.StartsWith(name + '{'))];
+        string[] samples =
+        [
+            .. metrics.Split('\n').Where(line => line.StartsWith(name + ' ') || line.StartsWith(name + '{')),
+        ];
         Assert.True(samples.Length > 0, $"There is no metric {name}.");
         return samples.Sum(line => double.Parse(line.Split(' ')[^1]));
     }
 
     /// <summary>The errors in a node's log that have a stack trace. That of a crash is in the message.</summary>
-    private static IEnumerable<string> LoggedExceptions(TestNode node) => node.Output.Split('\n')
-        .Where(line => line.StartsWith('{') && line.Contains("Exception"))
-        .Select(line => JsonNode.Parse(line)!)
-        .Where(entry => (string?)entry["LogLevel"] is "Error" or "Critical")
-        .Select(entry => $"{entry["LogLevel"]}: {entry["Message"]}\n{entry["Exception"]}");
+    private static IEnumerable<string> LoggedExceptions(TestNode node) =>
+        node
+            .Output.Split('\n')
+            .Where(line => line.StartsWith('{') && line.Contains("Exception"))
+            .Select(line => JsonNode.Parse(line)!)
+            .Where(entry => (string?)entry["LogLevel"] is "Error" or "Critical")
+            .Select(entry => $"{entry["LogLevel"]}: {entry["Message"]}\n{entry["Exception"]}");
 
     private async Task CheckProcessesAsync()
     {

@@ -1,8 +1,19 @@
 namespace RaftStore.TestKit.Conversations;
 
-internal enum Protocol { Http1, Http2, Grpc }
+internal enum Protocol
+{
+    Http1,
+    Http2,
+    Grpc,
+}
 
-internal enum Credentials { None, Invalid, User, Root }
+internal enum Credentials
+{
+    None,
+    Invalid,
+    User,
+    Root,
+}
 
 /// <summary>Where a client stalls.</summary>
 internal enum Stage
@@ -23,7 +34,16 @@ internal enum Stage
 }
 
 /// <summary>What a client does after its stall. In HTTP/1.1, those that only HTTP/2 has close the connection.</summary>
-internal enum Ending { Finish, EndBodyEarly, ResetStream, GoAway, HalfClose, Close, ResetConnection }
+internal enum Ending
+{
+    Finish,
+    EndBodyEarly,
+    ResetStream,
+    GoAway,
+    HalfClose,
+    Close,
+    ResetConnection,
+}
 
 /// <summary>What a client requests, and how it misbehaves.</summary>
 internal sealed record Plan
@@ -31,7 +51,9 @@ internal sealed record Plan
     /// <summary>How long a reactive client waits for the server, beyond its timeout.</summary>
     private const int MaxReactionMs = 5000;
 
-    /// <summary>The server's timeouts, and who has them. One that several share is listed, and so chosen, several times.</summary>
+    /// <summary>
+    /// The server's timeouts, and who has them. One that several share is listed, and so chosen, several times.
+    /// </summary>
     private static readonly int[] TimeoutsMs =
     [
         0, // None: the client races with the handler itself.
@@ -61,19 +83,35 @@ internal sealed record Plan
 
         Endpoint = Draw(plan => plan.Endpoint, Endpoints.Pick(random));
         PrefersHttp1 = Draw(plan => plan.PrefersHttp1, true, false, false);
-        Credentials = Draw(plan => plan.Credentials, [.. Enum.GetValues<Credentials>(), Credentials.User, Credentials.Root]);
+        Credentials = Draw(
+            plan => plan.Credentials,
+            [.. Enum.GetValues<Credentials>(), Credentials.User, Credentials.Root]
+        );
         Key = Draw(plan => plan.Key, random.Next(Endpoints.ValueBytes.Length));
         PayloadBytes = Draw(plan => plan.PayloadBytes, 0, 0, 100, 3000, 12_000, 40_000, 200_000, 1_000_000, 2_000_000);
         AnnouncesLength = Draw(plan => plan.AnnouncesLength, true, false);
         HasDeadline = Draw(plan => plan.HasDeadline, true, false, false, false);
         Requests = Draw(plan => plan.Requests, 1, 4, 30, 100, 250);
-        Stage = Draw(plan => plan.Stage, [.. Enum.GetValues<Stage>(), Stage.Body, Stage.Body, Stage.Response, Stage.Response]);
+        Stage = Draw(
+            plan => plan.Stage,
+            [.. Enum.GetValues<Stage>(), Stage.Body, Stage.Body, Stage.Response, Stage.Response]
+        );
         Position = Draw(plan => plan.Position, random.NextDouble());
         TimeoutMs = Draw(plan => plan.TimeoutMs, [.. TimeoutsMs, random.Next(7000)]);
         JitterMs = Draw(plan => plan.JitterMs, 0, 3, 10, 30, 300);
         IsReactive = Draw(plan => plan.IsReactive, true, false);
-        Ending = Draw(plan => plan.Ending, [.. Enum.GetValues<Ending>(), Ending.Finish, Ending.ResetStream, Ending.ResetStream]);
-        ReadBytes = Draw(plan => plan.ReadBytes, 0, 100_000, Connection.MaxBytes, Connection.MaxBytes, Connection.MaxBytes);
+        Ending = Draw(
+            plan => plan.Ending,
+            [.. Enum.GetValues<Ending>(), Ending.Finish, Ending.ResetStream, Ending.ResetStream]
+        );
+        ReadBytes = Draw(
+            plan => plan.ReadBytes,
+            0,
+            100_000,
+            Connection.MaxBytes,
+            Connection.MaxBytes,
+            Connection.MaxBytes
+        );
         WindowBytes = Draw(plan => plan.WindowBytes, 0, 100, Http2Frame.DefaultWindowBytes, Connection.MaxBytes);
         LingerMs = Draw(plan => plan.LingerMs, 0, 200, 200, random.Pick(TimeoutsMs));
     }
@@ -109,8 +147,11 @@ internal sealed record Plan
 
     public int JitterMs { get; }
 
-    /// <summary>Whether it stalls until the server ends one of its requests, at about <see cref="TimeoutMs"/> or later. The timers of the other requests are
-    /// then about to fire, so this hits them more exactly than any clock, even those that the table lacks.</summary>
+    /// <summary>
+    /// Whether it stalls until the server ends one of its requests, at about <see cref="TimeoutMs"/> or later. The
+    /// timers of the other requests are then about to fire, so this hits them more exactly than any clock, even those
+    /// that the table lacks.
+    /// </summary>
     public bool IsReactive { get; }
 
     public Ending Ending { get; }
@@ -132,15 +173,16 @@ internal sealed record Plan
     public int DrawStallMs(Random random) => Math.Max(0, StallMs + random.Next(-JitterMs, JitterMs + 1));
 
     /// <summary>How much of a body it sends before it stalls; null if it does not stall in the body.</summary>
-    public int? StallOffset(int bodyBytes) => Stage switch
-    {
-        Stage.BodyStart => Math.Min(bodyBytes, (int)(Position * 10)),
+    public int? StallOffset(int bodyBytes) =>
+        Stage switch
+        {
+            Stage.BodyStart => Math.Min(bodyBytes, (int)(Position * 10)),
 
-        // Early in a long body, because that holds the node's memory at little cost to us.
-        Stage.Body => (int)(Position * Math.Min(bodyBytes, 100_000)),
-        Stage.BodyEnd => bodyBytes,
-        _ => null,
-    };
+            // Early in a long body, because that holds the node's memory at little cost to us.
+            Stage.Body => (int)(Position * Math.Min(bodyBytes, 100_000)),
+            Stage.BodyEnd => bodyBytes,
+            _ => null,
+        };
 }
 
 internal static class RandomChoices

@@ -76,6 +76,8 @@ internal sealed class Request
     private string Fill(string template)
     {
         string text = template.Replace("$n", $"{Plan.Key}").Replace("$timeout", $"{Plan.TimeoutMs}ms");
-        return Regex.Replace(text, "<(.*?)>", match => Convert.ToBase64String(Encoding.ASCII.GetBytes(match.Groups[1].Value)));
+        return Regex.Replace(text, "<(.*?)>", match =>
+            Convert.ToBase64String(Encoding.ASCII.GetBytes(match.Groups[1].Value))
+        );
     }
 }

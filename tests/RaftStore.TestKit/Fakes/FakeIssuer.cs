@@ -5,8 +5,10 @@ using System.Text.Json.Nodes;
 
 namespace RaftStore.TestKit.Fakes;
 
-/// <summary>Signs JSON Web Tokens, and publishes its keys as in OpenID Connect Discovery. It shares no code with the product, and none with
-/// IdentityModel.</summary>
+/// <summary>
+/// Signs JSON Web Tokens, and publishes its keys as in OpenID Connect Discovery. It shares no code with the product,
+/// and none with IdentityModel.
+/// </summary>
 public sealed class FakeIssuer : IDisposable
 {
     /// <summary>The audience of its tokens.</summary>
@@ -37,12 +39,15 @@ public sealed class FakeIssuer : IDisposable
     public int Fetches { get; private set; }
 
     /// <summary>Its public keys, as a JSON Web Key Set.</summary>
-    public string KeySet => new JsonObject { ["keys"] = new JsonArray([.. _published.Select(PublicPartOf)]) }.ToJsonString();
+    public string KeySet =>
+        new JsonObject { ["keys"] = new JsonArray([.. _published.Select(PublicPartOf)]) }.ToJsonString();
 
     /// <summary>Serves the issuer on loopback, which changes its <see cref="Url"/>.</summary>
     public FakeIssuer Listen()
     {
-        _server = new ScriptedServer(request => Get(Url + request.Target) is { } body ? Reply.Json(200, body) : Reply.Empty(503));
+        _server = new ScriptedServer(request =>
+            Get(Url + request.Target) is { } body ? Reply.Json(200, body) : Reply.Empty(503)
+        );
         Url = _server.Endpoint.GetLeftPart(UriPartial.Authority);
         return this;
     }
@@ -57,22 +62,26 @@ public sealed class FakeIssuer : IDisposable
             return null;
         }
 
-        return isForKeys ? KeySet : $$"""
-            {"issuer":"{{Url}}","jwks_uri":"{{Url}}/keys","authorization_endpoint":"{{Url}}/authorize","token_endpoint":"{{Url}}/token"}
-            """;
+        return isForKeys
+            ? KeySet
+            : $$"""
+                {"issuer":"{{Url}}","jwks_uri":"{{Url}}/keys","authorization_endpoint":"{{Url}}/authorize","token_endpoint":"{{Url}}/token"}
+                """;
     }
 
     /// <summary>Publishes another key, and signs with it from now on.</summary>
     public void Rotate(string algorithm = "ES256")
     {
         _algorithm = algorithm;
-        _made.Add(algorithm switch
-        {
-            "ES256" => ECDsa.Create(ECCurve.NamedCurves.nistP256),
-            "ES384" => ECDsa.Create(ECCurve.NamedCurves.nistP384),
-            "ES512" => ECDsa.Create(ECCurve.NamedCurves.nistP521),
-            _ => RSA.Create(RsaKey.Value),
-        });
+        _made.Add(
+            algorithm switch
+            {
+                "ES256" => ECDsa.Create(ECCurve.NamedCurves.nistP256),
+                "ES384" => ECDsa.Create(ECCurve.NamedCurves.nistP384),
+                "ES512" => ECDsa.Create(ECCurve.NamedCurves.nistP521),
+                _ => RSA.Create(RsaKey.Value),
+            }
+        );
         _published = [.. _published, ($"key-{_made.Count}", _made[^1])];
     }
 
@@ -85,7 +94,13 @@ public sealed class FakeIssuer : IDisposable
     {
         (string id, AsymmetricAlgorithm key) = _published[^1];
         JsonObject header = new() { ["alg"] = _algorithm, ["kid"] = id };
-        JsonObject claims = new() { ["iss"] = Url, ["aud"] = Audience, ["sub"] = subject, ["exp"] = expires.ToUnixTimeSeconds() };
+        JsonObject claims = new()
+        {
+            ["iss"] = Url,
+            ["aud"] = Audience,
+            ["sub"] = subject,
+            ["exp"] = expires.ToUnixTimeSeconds(),
+        };
         change?.Invoke(header, claims);
         string signed = $"{Encode(header)}.{Encode(claims)}";
         byte[] bytes = Encoding.ASCII.GetBytes(signed);
@@ -101,7 +116,8 @@ public sealed class FakeIssuer : IDisposable
         _made.ForEach(key => key.Dispose());
     }
 
-    private static string Encode(JsonObject json) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json.ToJsonString()));
+    private static string Encode(JsonObject json) =>
+        Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json.ToJsonString()));
 
     private static JsonNode PublicPartOf((string Id, AsymmetricAlgorithm Key) published)
     {

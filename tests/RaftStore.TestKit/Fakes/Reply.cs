@@ -11,23 +11,41 @@ public sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang =
     /// <summary>The server never responds.</summary>
     public static Reply Silence { get; } = new([], ThenHang: true);
 
-    public static Reply Json(int status, string body, params string[] headers) => Build(status, Encoding.UTF8.GetBytes(body), headers);
+    public static Reply Json(int status, string body, params string[] headers) =>
+        Build(status, Encoding.UTF8.GetBytes(body), headers);
 
-    public static Reply Value(string value, long modRevision, params string[] headers) => Build(200, Encoding.UTF8.GetBytes(value), [
-        "RaftStore-Create-Revision: 1", $"RaftStore-Mod-Revision: {modRevision}", "RaftStore-Version: 2", "RaftStore-Revision: 9", .. headers]);
+    public static Reply Value(string value, long modRevision, params string[] headers) =>
+        Build(
+            200,
+            Encoding.UTF8.GetBytes(value),
+            [
+                "RaftStore-Create-Revision: 1",
+                $"RaftStore-Mod-Revision: {modRevision}",
+                "RaftStore-Version: 2",
+                "RaftStore-Revision: 9",
+                .. headers,
+            ]
+        );
 
     /// <summary>A list at revision 9, with one JSON object on each line.</summary>
-    public static Reply Lines(params string[] lines) => Json(200, string.Concat(lines.Select(line => line + "\n")), "RaftStore-Revision: 9");
+    public static Reply Lines(params string[] lines) =>
+        Json(200, string.Concat(lines.Select(line => line + "\n")), "RaftStore-Revision: 9");
 
     public static Reply Binary(byte[] body, params string[] headers) => Build(200, body, headers);
 
     public static Reply NotFound(params string[] headers) =>
-        Json(404, """{"type":"urn:raftstore:error:key-not-found","title":"No such key"}""", ["RaftStore-Revision: 9", .. headers]);
+        Json(
+            404,
+            """{"type":"urn:raftstore:error:key-not-found","title":"No such key"}""",
+            ["RaftStore-Revision: 9", .. headers]
+        );
 
-    public static Reply Problem(int status, string name, string? outcome, params string[] headers) => Json(
-        status,
-        $$"""{"type":"urn:raftstore:error:{{name}}","title":"T","status":{{status}},"detail":"D"{{(outcome is null ? "" : $",\"outcome\":\"{outcome}\"")}}}""",
-        headers);
+    public static Reply Problem(int status, string name, string? outcome, params string[] headers) =>
+        Json(
+            status,
+            $$"""{"type":"urn:raftstore:error:{{name}}","title":"T","status":{{status}},"detail":"D"{{(outcome is null ? "" : $",\"outcome\":\"{outcome}\"")}}}""",
+            headers
+        );
 
     /// <summary>A response without a body, like Kestrel's own refusals.</summary>
     public static Reply Empty(int status, params string[] headers) => Build(status, [], headers);

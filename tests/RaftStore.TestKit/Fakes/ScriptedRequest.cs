@@ -4,7 +4,12 @@ using System.Text;
 namespace RaftStore.TestKit.Fakes;
 
 /// <summary>A request as it arrived.</summary>
-public sealed record ScriptedRequest(string Method, string Target, IReadOnlyDictionary<string, string> Headers, byte[] Body)
+public sealed record ScriptedRequest(
+    string Method,
+    string Target,
+    IReadOnlyDictionary<string, string> Headers,
+    byte[] Body
+)
 {
     public string BodyText => Encoding.UTF8.GetString(Body);
 

@@ -4,7 +4,8 @@ using System.Net.Sockets;
 namespace RaftStore.TestKit.Fakes;
 
 /// <summary>
-/// An HTTP server on a plain socket that treats each request as the test says, rudely if necessary, and records what it received.
+/// An HTTP server on a plain socket that treats each request as the test says, rudely if necessary, and records what it
+/// received.
 /// </summary>
 public sealed class ScriptedServer : IDisposable
 {
@@ -24,25 +25,28 @@ public sealed class ScriptedServer : IDisposable
     }
 
     public ScriptedServer(Func<ScriptedRequest, Reply> script)
-        : this((request, _) => script(request))
-    {
-    }
+        : this((request, _) => script(request)) { }
 
     /// <summary>Gives every request the same reply.</summary>
     public ScriptedServer(Reply reply)
-        : this(_ => reply)
-    {
-    }
+        : this(_ => reply) { }
 
     public Uri Endpoint { get; }
 
-    /// <summary>If set, the response to <c>GET /v1/cluster</c>: the script is not asked, and the request is not recorded.</summary>
+    /// <summary>
+    /// If set, the response to <c>GET /v1/cluster</c>: the script is not asked, and the request is not recorded.
+    /// </summary>
     public string? Cluster { get; init; }
 
-    /// <summary>The response to the client's probe, <c>GET /livez</c>. The script is not asked, and the request is not recorded.</summary>
+    /// <summary>
+    /// The response to the client's probe, <c>GET /livez</c>. The script is not asked, and the request is not recorded.
+    /// </summary>
     public Reply Probe { get; set; } = Reply.Empty(200);
 
-    /// <summary>Whether to refuse the preface of HTTP/2, like a proxy that speaks only HTTP/1.1. If false, the script gets the preface.</summary>
+    /// <summary>
+    /// Whether to refuse the preface of HTTP/2, like a proxy that speaks only HTTP/1.1. If false, the script gets the
+    /// preface.
+    /// </summary>
     public bool RefusesHttp2 { get; init; } = true;
 
     /// <summary>How many connections have carried a recorded request.</summary>
@@ -134,13 +138,14 @@ public sealed class ScriptedServer : IDisposable
         }
     }
 
-    private Reply? BuiltIn(ScriptedRequest request) => request switch
-    {
-        { Method: "PRI" } when RefusesHttp2 => Reply.Empty(400) with { ThenClose = true },
-        { Target: "/livez" } => Probe,
-        { Target: "/v1/cluster" } when Cluster is not null => Reply.Json(200, Cluster),
-        _ => null,
-    };
+    private Reply? BuiltIn(ScriptedRequest request) =>
+        request switch
+        {
+            { Method: "PRI" } when RefusesHttp2 => Reply.Empty(400) with { ThenClose = true },
+            { Target: "/livez" } => Probe,
+            { Target: "/v1/cluster" } when Cluster is not null => Reply.Json(200, Cluster),
+            _ => null,
+        };
 
     private int Note(ScriptedRequest request)
     {

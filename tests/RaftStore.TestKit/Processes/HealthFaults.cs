@@ -3,8 +3,10 @@ using static RaftStore.Contracts.HealthImpacts;
 
 namespace RaftStore.TestKit.Processes;
 
-/// <summary>For each health check, causes a real fault and ends it again. The default tests watch it without a browser, and the suite Dashboard with
-/// one.</summary>
+/// <summary>
+/// For each health check, causes a real fault and ends it again. The default tests watch it without a browser, and the
+/// suite Dashboard with one.
+/// </summary>
 public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 {
     private static readonly (string Check, string Impact, Func<HealthFaults, Task> Run)[] Table =
@@ -202,7 +204,12 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     {
         using TempDirectory directory = new();
         string logs = Directory.CreateDirectory(directory.PathOf("logs")).FullName;
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 1, "--audit-log", Path.Combine(logs, "audit.log"));
+        using TestCluster cluster = await TestCluster.StartAsync(
+            launcher,
+            1,
+            "--audit-log",
+            Path.Combine(logs, "audit.log")
+        );
         Directory.Move(logs, logs + ".away");
         await views.FailAsync(cluster, cluster.Nodes[0]);
 
@@ -215,7 +222,12 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         using TempDirectory directory = new();
         string blocker = directory.PathOf("volume");
         await File.WriteAllTextAsync(blocker, "");
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(launcher, 1, "--backup-to", Path.Combine(blocker, "backups"));
+        using TestCluster cluster = await TestCluster.StartSecuredAsync(
+            launcher,
+            1,
+            "--backup-to",
+            Path.Combine(blocker, "backups")
+        );
         TestNode node = cluster.Nodes[0];
         await views.FailAsync(cluster, node);
 
@@ -249,7 +261,8 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         using FakeIssuer issuer = new FakeIssuer().Listen();
         using TestCluster cluster = await TestCluster.StartAsync(launcher, 1);
         TestNode node = cluster.Nodes[0];
-        string access = $$$"""{"access":{"issuers":[{"name":"ci","issuer":"{{{issuer.Url}}}","audiences":["raftstore"]}]}}""";
+        string access =
+            $$$"""{"access":{"issuers":[{"name":"ci","issuer":"{{{issuer.Url}}}","audiences":["raftstore"]}]}}""";
         issuer.IsDown = true;
         await SucceedAsync(cluster, node, HttpMethod.Post, "/v1/auth/access", access);
         await views.FailAsync(cluster, node);
@@ -267,26 +280,45 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         using TestNode node = new(cluster, cluster.Nodes[0].Name) { Joins = cluster.Nodes[0].ClientAddress };
         string file = cluster.Certificates!.NodeFile;
         node.Start([
-            "env", "RAFTSTORE_REJOIN=true", $"RAFTSTORE_PEER_TLS_CERT={file}", $"RAFTSTORE_PEER_TLS_KEY={file}",
-            $"RAFTSTORE_PEER_TLS_CA={cluster.Certificates.CaFile}"]);
+            "env",
+            "RAFTSTORE_REJOIN=true",
+            $"RAFTSTORE_PEER_TLS_CERT={file}",
+            $"RAFTSTORE_PEER_TLS_KEY={file}",
+            $"RAFTSTORE_PEER_TLS_CA={cluster.Certificates.CaFile}",
+        ]);
         await views.FailAsync(cluster, node);
 
         await SucceedAsync(cluster, node, HttpMethod.Put, "/v1/auth/users/node", """{"roles":["root"]}""");
         await views.PassAsync(cluster, node);
     }
 
-    /// <summary>A node with a stalled log cannot persist a new term, so an election would turn its fault into that of another check.</summary>
-    private Task<TestCluster> StartWithStableLeaderAsync() => TestCluster.StartAsync(launcher, 3, ["--enable-fault-injection", .. TestCluster.LongTimeouts]);
+    /// <summary>
+    /// A node with a stalled log cannot persist a new term, so an election would turn its fault into that of another
+    /// check.
+    /// </summary>
+    private Task<TestCluster> StartWithStableLeaderAsync() =>
+        TestCluster.StartAsync(launcher, 3, ["--enable-fault-injection", .. TestCluster.LongTimeouts]);
 
-    private static Task StallAsync(TestNode node) => node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":600000}""");
+    private static Task StallAsync(TestNode node) =>
+        node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":600000}""");
 
-    private static Task SucceedAsync(TestCluster cluster, TestNode node, HttpMethod method, string path, string? json = null) =>
-        cluster.HoldsAsync($"{method} {path} succeeds", async () => await node.Http.SendJsonAsync(method, path, json) is (200, _));
+    private static Task SucceedAsync(
+        TestCluster cluster,
+        TestNode node,
+        HttpMethod method,
+        string path,
+        string? json = null
+    ) =>
+        cluster.HoldsAsync($"{method} {path} succeeds", async () =>
+            await node.Http.SendJsonAsync(method, path, json) is (200, _)
+        );
 
     /// <summary>Runs a node once without <c>--cluster</c>, so that its directory holds a cluster of its own.</summary>
     private static async Task BootstrapAloneAsync(TestCluster cluster, TestNode node)
     {
-        using IRunningProgram alone = cluster.Launcher.Start([.. node.Arguments.TakeWhile(argument => argument != "--cluster")]);
+        using IRunningProgram alone = cluster.Launcher.Start([
+            .. node.Arguments.TakeWhile(argument => argument != "--cluster"),
+        ]);
         await cluster.HoldsAsync($"{node.Name} runs alone", node.Http.IsReadyAsync);
         alone.Terminate();
         Assert.Equal(0, await alone.ExitCodeAsync());

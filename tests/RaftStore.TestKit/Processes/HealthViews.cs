@@ -3,7 +3,10 @@ using RaftStore.Contracts;
 
 namespace RaftStore.TestKit.Processes;
 
-/// <summary>Asks everything that reports one health check: the probe, the metrics, <c>kvctl status</c>, <c>kvctl doctor</c> and the dashboard.</summary>
+/// <summary>
+/// Asks everything that reports one health check: the probe, the metrics, <c>kvctl status</c>, <c>kvctl doctor</c> and
+/// the dashboard.
+/// </summary>
 /// <param name="impact">One of <see cref="HealthImpacts"/>.</param>
 /// <param name="kvctl">Runs <c>kvctl</c>, and returns its exit code and output.</param>
 public sealed class HealthViews(string check, string impact, Func<string[], Task<(int Code, string Output)>> kvctl)
@@ -23,7 +26,12 @@ public sealed class HealthViews(string check, string impact, Func<string[], Task
     private Task WaitAsync(TestCluster cluster, TestNode node, bool fails)
     {
         string seen = "";
-        return Eventually.HoldsAsync($"{check} {(fails ? "fails" : "passes")} on {node.Name}", AgreeAsync, () => $"{seen}\n{cluster.Logs}", Deadline);
+        return Eventually.HoldsAsync(
+            $"{check} {(fails ? "fails" : "passes")} on {node.Name}",
+            AgreeAsync,
+            () => $"{seen}\n{cluster.Logs}",
+            Deadline
+        );
 
         async Task<bool> AgreeAsync()
         {
@@ -40,7 +48,9 @@ public sealed class HealthViews(string check, string impact, Func<string[], Task
             string? dashboard = Dashboard is null ? null : await Dashboard(cluster, node);
             seen = $"{seen}\n{status}\n{doctor}\n{dashboard}";
             string names = $@"(n\d, )*{node.Name}\b";
-            return metrics.Contains($"raftstore_health_check_failing{{check=\"{check}\",impact=\"{impact}\"}} {(fails ? 1 : 0)}\n")
+            return metrics.Contains(
+                    $"raftstore_health_check_failing{{check=\"{check}\",impact=\"{impact}\"}} {(fails ? 1 : 0)}\n"
+                )
                 && Regex.IsMatch(status, $"kvctl: {check} on {names}") == fails
                 && Regex.IsMatch(doctor, $@"(?m)^(error|warning) +{check} +{names}") == fails
                 && (dashboard is null || Regex.IsMatch(dashboard, $@"\b{check} on {names}") == fails);
@@ -49,7 +59,9 @@ public sealed class HealthViews(string check, string impact, Func<string[], Task
 
     private async Task<string> KvctlAsync(TestCluster cluster, TestNode node, string command)
     {
-        string[] tls = cluster.RootFiles is { } root ? ["--cacert", cluster.Certificates!.CaFile, "--cert", $"{root}.crt", "--key", $"{root}.key"] : [];
+        string[] tls = cluster.RootFiles is { } root
+            ? ["--cacert", cluster.Certificates!.CaFile, "--cert", $"{root}.crt", "--key", $"{root}.key"]
+            : [];
         (_, string output) = await kvctl([command, "--endpoints", node.ClientAddress, .. tls]);
         return output;
     }

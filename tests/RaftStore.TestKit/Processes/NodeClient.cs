@@ -24,7 +24,14 @@ public enum Outcome
 /// <param name="Revision">For a write its own revision, for a read the store's; -1 if there is none.</param>
 /// <param name="ModRevision">For a read; 0 if there is no such key.</param>
 /// <param name="Value">For a read; null if there is no such key.</param>
-public sealed record NodeResponse(Outcome Outcome, int Status, long Revision, long ModRevision, string? Value, string Body);
+public sealed record NodeResponse(
+    Outcome Outcome,
+    int Status,
+    long Revision,
+    long ModRevision,
+    string? Value,
+    string Body
+);
 
 /// <summary>Talks to one node only, so that a test decides which node it asks. It never retries.</summary>
 public sealed class NodeClient : IDisposable
@@ -34,32 +41,48 @@ public sealed class NodeClient : IDisposable
     public NodeClient(string address, SslClientAuthenticationOptions? tls = null)
     {
         Address = address;
-        var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, SslOptions = tls ?? new() };
+        var handler = new SocketsHttpHandler
+        {
+            UseProxy = false,
+            AllowAutoRedirect = false,
+            SslOptions = tls ?? new(),
+        };
         _http = new HttpClient(handler) { BaseAddress = new Uri(address), Timeout = TimeSpan.FromSeconds(15) };
     }
 
     /// <summary>Where it serves clients.</summary>
     public string Address { get; }
 
-    public Task<NodeResponse> PutAsync(string key, string value) => PutAsync(key, new ByteArrayContent(Encoding.UTF8.GetBytes(value)));
+    public Task<NodeResponse> PutAsync(string key, string value) =>
+        PutAsync(key, new ByteArrayContent(Encoding.UTF8.GetBytes(value)));
 
     public async Task<NodeResponse> PutAsync(string key, HttpContent body)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Put, $"/v1/kv/{Uri.EscapeDataString(key)}") { Content = body };
+        using var request = new HttpRequestMessage(HttpMethod.Put, $"/v1/kv/{Uri.EscapeDataString(key)}")
+        {
+            Content = body,
+        };
         return await SendAsync(request, ReadWrite);
     }
 
     public async Task<NodeResponse> DeleteAsync(string key)
     {
-        // When a pooled connection turns out to be dead, the handler repeats a request without content, which would then be carried out twice, or be
-        // reported as never sent although the first one arrived. It does not repeat a request with content, even if that is empty.
-        using var request = new HttpRequestMessage(HttpMethod.Delete, $"/v1/kv/{Uri.EscapeDataString(key)}") { Content = new ByteArrayContent([]) };
+        // When a pooled connection turns out to be dead, the handler repeats a request without content, which would
+        // then be carried out twice, or be reported as never sent although the first one arrived. It does not repeat a
+        // request with content, even if that is empty.
+        using var request = new HttpRequestMessage(HttpMethod.Delete, $"/v1/kv/{Uri.EscapeDataString(key)}")
+        {
+            Content = new ByteArrayContent([]),
+        };
         return await SendAsync(request, ReadWrite);
     }
 
     public async Task<NodeResponse> GetAsync(string key, string consistency = "linearizable")
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, $"/v1/kv/{Uri.EscapeDataString(key)}?consistency={consistency}");
+        using var request = new HttpRequestMessage(
+            HttpMethod.Get,
+            $"/v1/kv/{Uri.EscapeDataString(key)}?consistency={consistency}"
+        );
         return await SendAsync(request, ReadRead);
     }
 
@@ -75,7 +98,10 @@ public sealed class NodeClient : IDisposable
     {
         try
         {
-            using var request = new HttpRequestMessage(method, path) { Content = new StringContent(json ?? "", Encoding.UTF8, "application/json") };
+            using var request = new HttpRequestMessage(method, path)
+            {
+                Content = new StringContent(json ?? "", Encoding.UTF8, "application/json"),
+            };
             using HttpResponseMessage response = await _http.SendAsync(request);
             return ((int)response.StatusCode, await response.Content.ReadAsStringAsync());
         }
@@ -91,9 +117,12 @@ public sealed class NodeClient : IDisposable
         try
         {
             using HttpResponseMessage response = await _http.GetAsync(path);
-            return response.IsSuccessStatusCode ? JsonSerializer.Deserialize<JsonElement>(await response.Content.ReadAsByteArrayAsync()) : null;
+            return response.IsSuccessStatusCode
+                ? JsonSerializer.Deserialize<JsonElement>(await response.Content.ReadAsByteArrayAsync())
+                : null;
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or JsonException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or OperationCanceledException or JsonException)
         {
             return null;
         }
@@ -139,16 +168,30 @@ public sealed class NodeClient : IDisposable
         long revision = long.Parse(response.Header("RaftStore-Revision"));
         return response.StatusCode == HttpStatusCode.NotFound
             ? new NodeResponse(Outcome.Done, status, revision, 0, null, body)
-            : new NodeResponse(Outcome.Done, status, revision, long.Parse(response.Headers.ETag!.Tag.Trim('"')), body, body);
+            : new NodeResponse(
+                Outcome.Done,
+                status,
+                revision,
+                long.Parse(response.Headers.ETag!.Tag.Trim('"')),
+                body,
+                body
+            );
     }
 
     private async Task<bool> IsOkAsync(string path)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, path);
-        return (await SendAsync(request, (response, body) => new NodeResponse(Outcome.Done, (int)response.StatusCode, -1, 0, null, body))).Status == 200;
+        return (
+                await SendAsync(request, (response, body) =>
+                    new NodeResponse(Outcome.Done, (int)response.StatusCode, -1, 0, null, body)
+                )
+            ).Status == 200;
     }
 
-    private async Task<NodeResponse> SendAsync(HttpRequestMessage request, Func<HttpResponseMessage, string, NodeResponse> read)
+    private async Task<NodeResponse> SendAsync(
+        HttpRequestMessage request,
+        Func<HttpResponseMessage, string, NodeResponse> read
+    )
     {
         try
         {
@@ -160,7 +203,8 @@ public sealed class NodeClient : IDisposable
             // Nobody listens there: not a byte of the request was sent.
             return new NodeResponse(Outcome.NotApplied, 0, -1, 0, null, exception.Message);
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
             return new NodeResponse(Outcome.Unknown, 0, -1, 0, null, exception.Message);
         }

@@ -10,7 +10,8 @@ public sealed record ProgramResult(int Code, string Output, string Errors)
     /// <summary>The standard output, and then the standard error.</summary>
     public string Printed => Output + Errors;
 
-    public static Task<ProgramResult> RunAsync(string program, params string[] arguments) => RunAsync(new ProcessStartInfo(program, arguments));
+    public static Task<ProgramResult> RunAsync(string program, params string[] arguments) =>
+        RunAsync(new ProcessStartInfo(program, arguments));
 
     /// <summary>Runs a program. If it hangs, it is killed with its children, and the test fails.</summary>
     public static async Task<ProgramResult> RunAsync(ProcessStartInfo start)

@@ -11,14 +11,32 @@ public sealed class RealEtcd : IDisposable
     private RealEtcd(string? dataPath)
     {
         string peers = $"http://127.0.0.1:{Ports.Next()}";
-        _process = Process.Start(new ProcessStartInfo("etcd",
-        [
-            "--data-dir", dataPath ?? _data.FullName, "--listen-client-urls", Address, "--advertise-client-urls", Address, "--listen-peer-urls", peers,
-            "--initial-advertise-peer-urls", peers, "--initial-cluster", $"default={peers}", "--log-level", "panic", "--bcrypt-cost", "4",
-
-            // With batches, 3.5.30 now and then refuses root just after users have changed.
-            "--backend-batch-limit", "1",
-        ]))!;
+        _process = Process.Start(
+            new ProcessStartInfo(
+                "etcd",
+                [
+                    "--data-dir",
+                    dataPath ?? _data.FullName,
+                    "--listen-client-urls",
+                    Address,
+                    "--advertise-client-urls",
+                    Address,
+                    "--listen-peer-urls",
+                    peers,
+                    "--initial-advertise-peer-urls",
+                    peers,
+                    "--initial-cluster",
+                    $"default={peers}",
+                    "--log-level",
+                    "panic",
+                    "--bcrypt-cost",
+                    "4",
+                    // With batches, 3.5.30 now and then refuses root just after users have changed.
+                    "--backend-batch-limit",
+                    "1",
+                ]
+            )
+        )!;
     }
 
     public string Address { get; } = $"http://127.0.0.1:{Ports.Next()}";

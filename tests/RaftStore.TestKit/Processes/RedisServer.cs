@@ -4,13 +4,32 @@ using System.Net.Sockets;
 
 namespace RaftStore.TestKit.Processes;
 
-/// <summary>An empty Redis of its own, which saves nothing. The contract tests also run against it, so that they are checked themselves.</summary>
+/// <summary>
+/// An empty Redis of its own, which saves nothing. The contract tests also run against it, so that they are checked
+/// themselves.
+/// </summary>
 public sealed class RedisServer : IDisposable
 {
     private readonly Process _process;
 
-    private RedisServer() => _process = Process.Start(new ProcessStartInfo("redis-server",
-        ["--bind", "127.0.0.1", "--port", Port.ToString(), "--save", "", "--logfile", "/dev/null", "--dir", Path.GetTempPath()]))!;
+    private RedisServer() =>
+        _process = Process.Start(
+            new ProcessStartInfo(
+                "redis-server",
+                [
+                    "--bind",
+                    "127.0.0.1",
+                    "--port",
+                    Port.ToString(),
+                    "--save",
+                    "",
+                    "--logfile",
+                    "/dev/null",
+                    "--dir",
+                    Path.GetTempPath(),
+                ]
+            )
+        )!;
 
     public int Port { get; } = Ports.Next();
 
@@ -20,7 +39,10 @@ public sealed class RedisServer : IDisposable
     /// <summary>The process, for <see cref="Signals"/>.</summary>
     public int ProcessId => _process.Id;
 
-    /// <summary>Starts Redis, or skips the running test if it is not installed. Call this from a test or its class, since a fixture cannot skip.</summary>
+    /// <summary>
+    /// Starts Redis, or skips the running test if it is not installed. Call this from a test or its class, since a
+    /// fixture cannot skip.
+    /// </summary>
     public static async Task<RedisServer> StartAsync()
     {
         Requires.Programs("redis-server");

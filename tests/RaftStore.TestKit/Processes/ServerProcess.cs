@@ -33,15 +33,30 @@ public sealed class ServerProcess : IRunningProgram
     public int Id => _process.Id;
 
     /// <summary>Starts the server.</summary>
-    /// <param name="runner">A program that runs the server, with its arguments; may be empty. It must replace itself with the server.</param>
+    /// <param name="runner">
+    /// A program that runs the server, with its arguments; may be empty. It must replace itself with the server.
+    /// </param>
     /// <param name="dllPath">Another build of the server.</param>
-    public static ServerProcess Start(IEnumerable<string> arguments, IReadOnlyList<string>? runner = null, string? dllPath = null)
-        => StartProgram([.. runner ?? [], .. dllPath is null ? ServerProgram.Command : [ServerProgram.DotnetPath, dllPath], .. arguments]);
+    public static ServerProcess Start(
+        IEnumerable<string> arguments,
+        IReadOnlyList<string>? runner = null,
+        string? dllPath = null
+    ) =>
+        StartProgram([
+            .. runner ?? [],
+            .. dllPath is null ? ServerProgram.Command : [ServerProgram.DotnetPath, dllPath],
+            .. arguments,
+        ]);
 
     /// <summary>Runs <c>kvctl</c> and waits for it to end.</summary>
     public static async Task<(int Code, string Output)> KvctlAsync(params string[] arguments)
     {
-        using ServerProcess kvctl = StartProgram(["env", "KVCTL_TIMEOUT=40s", .. ServerProgram.KvctlCommand, .. arguments]);
+        using ServerProcess kvctl = StartProgram([
+            "env",
+            "KVCTL_TIMEOUT=40s",
+            .. ServerProgram.KvctlCommand,
+            .. arguments,
+        ]);
         int code = await kvctl.ExitCodeAsync();
         return (code, kvctl.Output);
     }
@@ -49,7 +64,11 @@ public sealed class ServerProcess : IRunningProgram
     /// <summary>Starts any program, given with its arguments.</summary>
     public static ServerProcess StartProgram(IReadOnlyList<string> command)
     {
-        var start = new ProcessStartInfo(command[0], command.Skip(1)) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(command[0], command.Skip(1))
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         return new ServerProcess(Process.Start(start)!);
     }
 

@@ -12,18 +12,27 @@ public static class ServerProgram
     /// <summary><c>raftstore.dll</c>.</summary>
     public static string DllPath => Find("raftstore", "raftstore.dll");
 
-    /// <summary>The command of the server: the program in the variable <c>RAFTSTORE</c>, such as the native build, or else <see cref="DllPath"/>.</summary>
-    public static string[] Command => Environment.GetEnvironmentVariable("RAFTSTORE") is { Length: > 0 } path ? [path] : [DotnetPath, DllPath];
+    /// <summary>
+    /// The command of the server: the program in the variable <c>RAFTSTORE</c>, such as the native build, or else
+    /// <see cref="DllPath"/>.
+    /// </summary>
+    public static string[] Command =>
+        Environment.GetEnvironmentVariable("RAFTSTORE") is { Length: > 0 } path ? [path] : [DotnetPath, DllPath];
 
     /// <summary><c>kvctl.dll</c>.</summary>
     public static string KvctlPath => Find("kvctl", "kvctl.dll");
 
-    /// <summary>The command of kvctl: the program in the variable <c>KVCTL</c>, or else <see cref="KvctlPath"/>.</summary>
-    public static string[] KvctlCommand => Environment.GetEnvironmentVariable("KVCTL") is { Length: > 0 } path ? [path] : [DotnetPath, KvctlPath];
+    /// <summary>
+    /// The command of kvctl: the program in the variable <c>KVCTL</c>, or else <see cref="KvctlPath"/>.
+    /// </summary>
+    public static string[] KvctlCommand =>
+        Environment.GetEnvironmentVariable("KVCTL") is { Length: > 0 } path ? [path] : [DotnetPath, KvctlPath];
 
     private static string Find(string project, string assembly)
     {
         string path = Path.Combine(Repository.OutputOf(project), assembly);
-        return File.Exists(path) ? path : throw new FileNotFoundException("A program was not built with these tests.", path);
+        return File.Exists(path)
+            ? path
+            : throw new FileNotFoundException("A program was not built with these tests.", path);
     }
 }

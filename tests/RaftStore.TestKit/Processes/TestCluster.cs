@@ -11,15 +11,11 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Creates a cluster of processes. No node runs yet.</summary>
     public TestCluster(int size, params string[] extraArguments)
-        : this(new ProcessLauncher(), size, extraArguments)
-    {
-    }
+        : this(new ProcessLauncher(), size, extraArguments) { }
 
     /// <summary>Creates a cluster. No node runs yet.</summary>
     public TestCluster(ILauncher launcher, int size, params string[] extraArguments)
-        : this(launcher, size, isSecured: false, extraArguments)
-    {
-    }
+        : this(launcher, size, isSecured: false, extraArguments) { }
 
     private TestCluster(ILauncher launcher, int size, bool isSecured, string[] extraArguments)
     {
@@ -30,15 +26,26 @@ public sealed class TestCluster : IDisposable
         {
             Certificates = new RaftStoreTestCertificates();
             ExtraArguments =
-                [.. extraArguments, "--tls-cert", Certificates.NodeFile, "--tls-key", Certificates.NodeFile, "--tls-client-ca", Certificates.CaFile];
+            [
+                .. extraArguments,
+                "--tls-cert",
+                Certificates.NodeFile,
+                "--tls-key",
+                Certificates.NodeFile,
+                "--tls-client-ca",
+                Certificates.CaFile,
+            ];
         }
 
         Nodes = [.. Enumerable.Range(1, size).Select(number => new TestNode(this, $"n{number}"))];
         _initialMembers = Nodes;
     }
 
-    /// <summary>Server flags for tests that need one leader throughout, even on a machine that stalls for seconds.</summary>
-    public static string[] LongTimeouts => ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "14s"];
+    /// <summary>
+    /// Server flags for tests that need one leader throughout, even on a machine that stalls for seconds.
+    /// </summary>
+    public static string[] LongTimeouts =>
+        ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "14s"];
 
     /// <summary>The CA of a secured cluster; otherwise null.</summary>
     public RaftStoreTestCertificates? Certificates { get; }
@@ -46,7 +53,10 @@ public sealed class TestCluster : IDisposable
     /// <summary>The part of a connection string that makes a client the user root of a secured cluster.</summary>
     public string RootLogin => $"CaFile={Certificates!.CaFile};User=root;Password=secret";
 
-    /// <summary>The path of root's certificate and its key, without <c>.crt</c> and <c>.key</c>; null if the cluster is not secured.</summary>
+    /// <summary>
+    /// The path of root's certificate and its key, without <c>.crt</c> and <c>.key</c>; null if the cluster is not
+    /// secured.
+    /// </summary>
     public string? RootFiles => field ??= WriteRootFiles();
 
     public ILauncher Launcher { get; }
@@ -57,7 +67,8 @@ public sealed class TestCluster : IDisposable
     public IReadOnlyList<TestNode> Nodes { get; private set; }
 
     /// <summary>The value of <c>--cluster</c>.</summary>
-    public string InitialMembers => string.Join(',', _initialMembers.Select(node => $"{node.Name}={node.PeerAdvertise ?? node.PeerAddress}"));
+    public string InitialMembers =>
+        string.Join(',', _initialMembers.Select(node => $"{node.Name}={node.PeerAdvertise ?? node.PeerAddress}"));
 
     /// <summary>More flags for every node's next start.</summary>
     public IReadOnlyList<string> ExtraArguments { get; set; }
@@ -66,13 +77,17 @@ public sealed class TestCluster : IDisposable
     public string Logs => string.Join("\n\n", Nodes.Select(node => $"--- {node.Name}\n{Tail(node.Output)}"));
 
     /// <summary>Starts every node as a process, and waits until all are ready.</summary>
-    public static Task<TestCluster> StartAsync(int size, params string[] extraArguments) => StartAsync(new ProcessLauncher(), size, extraArguments);
+    public static Task<TestCluster> StartAsync(int size, params string[] extraArguments) =>
+        StartAsync(new ProcessLauncher(), size, extraArguments);
 
     /// <summary>Starts every node and waits until all are ready.</summary>
     public static Task<TestCluster> StartAsync(ILauncher launcher, int size, params string[] extraArguments) =>
         StartAsync(new TestCluster(launcher, size, extraArguments));
 
-    /// <summary>Starts every node as a process with TLS, and turns authentication on. Each node's <see cref="TestNode.Http"/> is the user root.</summary>
+    /// <summary>
+    /// Starts every node as a process with TLS, and turns authentication on. Each node's <see cref="TestNode.Http"/> is
+    /// the user root.
+    /// </summary>
     public static Task<TestCluster> StartSecuredAsync(int size, params string[] extraArguments) =>
         StartSecuredAsync(new ProcessLauncher(), size, extraArguments);
 
@@ -94,8 +109,14 @@ public sealed class TestCluster : IDisposable
             {
                 NodeClient http = cluster.Nodes[0].Http;
                 await cluster.HoldsAsync("authentication is on", async () =>
-                    await http.SendJsonAsync(HttpMethod.Put, "/v1/auth/users/root", """{"password":"secret","roles":["root"]}""") is (200, _)
-                    && await http.SendJsonAsync(HttpMethod.Post, "/v1/auth/enable", null) is (200, _));
+                    await http.SendJsonAsync(
+                        HttpMethod.Put,
+                        "/v1/auth/users/root",
+                        """{"password":"secret","roles":["root"]}"""
+                    )
+                        is (200, _)
+                    && await http.SendJsonAsync(HttpMethod.Post, "/v1/auth/enable", null) is (200, _)
+                );
             }
 
             return cluster;
@@ -108,19 +129,27 @@ public sealed class TestCluster : IDisposable
     }
 
     /// <summary>Starts another node, which joins, and waits until it has a vote.</summary>
-    /// <param name="replaced">A member that the new one replaces; the new one has the same name, but its own directory and ports.</param>
+    /// <param name="replaced">
+    /// A member that the new one replaces; the new one has the same name, but its own directory and ports.
+    /// </param>
     /// <param name="dllPath">Another build of the server.</param>
     public async Task<TestNode> JoinAsync(string name, TestNode? replaced = null, string? dllPath = null)
     {
-        var node = new TestNode(this, name) { Joins = string.Join(',', Nodes.Where(other => other != replaced).Select(other => other.ClientAddress)) };
+        var node = new TestNode(this, name)
+        {
+            Joins = string.Join(',', Nodes.Where(other => other != replaced).Select(other => other.ClientAddress)),
+        };
         if (replaced is not null)
         {
             node.DataPath += "-again";
             TestNode asked = Nodes.First(other => other.IsRunning && other != replaced);
             await HoldsAsync($"{name} is replaced", async () =>
             {
-                (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Post, $"/v1/cluster/members/{name}/replace",
-                    $$"""{"name":"{{name}}","peer":"{{node.PeerAddress}}"}""");
+                (int status, string body) = await asked.Http.SendJsonAsync(
+                    HttpMethod.Post,
+                    $"/v1/cluster/members/{name}/replace",
+                    $$"""{"name":"{{name}}","peer":"{{node.PeerAddress}}"}"""
+                );
                 Assert.True(status == 200 || IsTransient(status, body), $"{status} {body}");
                 return status == 200;
             });
@@ -130,7 +159,11 @@ public sealed class TestCluster : IDisposable
         node.Start();
         Nodes = [.. Nodes.Where(other => other != replaced), node];
         _gone.AddRange(replaced is null ? [] : [replaced]);
-        await HoldsAsync($"{name} has a vote", async () => await RoleOfAsync(name) == "voter" && await node.Http.IsReadyAsync(), TimeSpan.FromMinutes(2));
+        await HoldsAsync(
+            $"{name} has a vote",
+            async () => await RoleOfAsync(name) == "voter" && await node.Http.IsReadyAsync(),
+            TimeSpan.FromMinutes(2)
+        );
         return node;
     }
 
@@ -140,7 +173,11 @@ public sealed class TestCluster : IDisposable
         TestNode asked = Nodes.First(other => other.IsRunning && other != node);
         await HoldsAsync($"{node.Name} is removed", async () =>
         {
-            (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{node.Name}", null);
+            (int status, string body) = await asked.Http.SendJsonAsync(
+                HttpMethod.Delete,
+                $"/v1/cluster/members/{node.Name}",
+                null
+            );
             Assert.True(status is 200 or 404 || IsTransient(status, body), $"{status} {body}");
             return status is 200 or 404;
         });
@@ -166,17 +203,17 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Waits until every running node serves linearizable reads.</summary>
     public Task AllReadyAsync() => HoldsAsync("every running node is ready", async () =>
-    {
-        foreach (TestNode node in Nodes.Where(node => node.IsRunning))
         {
-            if (!await node.Http.IsReadyAsync())
+            foreach (TestNode node in Nodes.Where(node => node.IsRunning))
             {
-                return false;
+                if (!await node.Http.IsReadyAsync())
+                {
+                    return false;
+                }
             }
-        }
 
-        return true;
-    });
+            return true;
+        });
 
     /// <summary>Waits until one running node says that it leads and no other contradicts it.</summary>
     public async Task<TestNode> LeaderAsync(TestNode? otherThan = null)
@@ -187,8 +224,11 @@ public sealed class TestCluster : IDisposable
             long highest = -1;
             foreach (TestNode node in Nodes.Where(node => node.IsRunning && node != otherThan))
             {
-                if (await node.Http.JsonAsync("/v1/status") is { } status && status.Text("role") == "leader"
-                    && status.Number("term") > highest)
+                if (
+                    await node.Http.JsonAsync("/v1/status") is { } status
+                    && status.Text("role") == "leader"
+                    && status.Number("term") > highest
+                )
                 {
                     highest = status.Number("term");
                     leader = node;
@@ -222,15 +262,18 @@ public sealed class TestCluster : IDisposable
         return term;
     }
 
-    /// <summary>Writes until it succeeds, for tests that are not about failing writes. An attempt with an unknown outcome may have been applied, so
-    /// use unique values.</summary>
+    /// <summary>
+    /// Writes until it succeeds, for tests that are not about failing writes. An attempt with an unknown outcome may
+    /// have been applied, so use unique values.
+    /// </summary>
     public async Task<NodeResponse> PutAsync(TestNode node, string key, string value)
     {
         NodeResponse? response = null;
         await Eventually.HoldsAsync(
             $"a put of {key} at {node.Name} succeeds",
             async () => (response = await node.Http.PutAsync(key, value)).Outcome == Outcome.Done,
-            () => $"The last response: {response}\n{Logs}");
+            () => $"The last response: {response}\n{Logs}"
+        );
         return response!;
     }
 
@@ -241,15 +284,19 @@ public sealed class TestCluster : IDisposable
         await Eventually.HoldsAsync(
             $"a get of {key} at {node.Name} succeeds",
             async () => (response = await node.Http.GetAsync(key)).Outcome == Outcome.Done,
-            () => $"The last response: {response}\n{Logs}");
+            () => $"The last response: {response}\n{Logs}"
+        );
         return response!;
     }
 
-    public Task HoldsAsync(string what, Func<Task<bool>> condition, TimeSpan? deadline = null) => Eventually.HoldsAsync(what, condition, () => Logs, deadline);
+    public Task HoldsAsync(string what, Func<Task<bool>> condition, TimeSpan? deadline = null) =>
+        Eventually.HoldsAsync(what, condition, () => Logs, deadline);
 
     /// <summary>A number from a node's status; -1 if it does not respond.</summary>
-    public static async Task<long> StatusNumberAsync(TestNode node, string name)
-        => await node.Http.JsonAsync("/v1/status") is { } status && status.TryGetProperty(name, out JsonElement value) ? value.GetInt64() : -1;
+    public static async Task<long> StatusNumberAsync(TestNode node, string name) =>
+        await node.Http.JsonAsync("/v1/status") is { } status && status.TryGetProperty(name, out JsonElement value)
+            ? value.GetInt64()
+            : -1;
 
     public void Dispose()
     {
@@ -262,8 +309,11 @@ public sealed class TestCluster : IDisposable
         System.IO.Directory.Delete(Directory, recursive: true);
     }
 
-    /// <summary>Whether a membership change failed only because of an election, or because a voter responded late.</summary>
-    private static bool IsTransient(int status, string body) => status is 503 or 504 || body.Contains("too few voters would respond");
+    /// <summary>
+    /// Whether a membership change failed only because of an election, or because a voter responded late.
+    /// </summary>
+    private static bool IsTransient(int status, string body) =>
+        status is 503 or 504 || body.Contains("too few voters would respond");
 
     private string? WriteRootFiles()
     {
@@ -279,5 +329,6 @@ public sealed class TestCluster : IDisposable
         return path;
     }
 
-    private static string Tail(string output) => output.Length <= 6000 ? output : string.Concat("…", output.AsSpan(output.Length - 6000));
+    private static string Tail(string output) =>
+        output.Length <= 6000 ? output : string.Concat("…", output.AsSpan(output.Length - 6000));
 }

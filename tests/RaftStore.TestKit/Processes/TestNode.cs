@@ -48,28 +48,43 @@ public sealed class TestNode : IDisposable
     public IRunningProgram Server => _server ?? throw new InvalidOperationException($"{Name} was not started.");
 
     /// <summary>The same as <see cref="Server"/>, for a node that runs as a process.</summary>
-    public ServerProcess Process => Server as ServerProcess ?? throw new InvalidOperationException($"{Name} is no process: use {nameof(ProcessLauncher)}.");
+    public ServerProcess Process =>
+        Server as ServerProcess
+        ?? throw new InvalidOperationException($"{Name} is no process: use {nameof(ProcessLauncher)}.");
 
     /// <summary>The output of all its runs.</summary>
     public string Output => string.Join('\n', [.. _outputOfEarlierRuns, _server?.Output ?? string.Empty]);
 
     /// <summary>The arguments it is started with.</summary>
     public IReadOnlyList<string> Arguments =>
-    [
-        "--name", Name, "--data", DataPath, "--listen", ClientAddress, "--peer-listen", PeerAddress,
-        .. (Joins is null ? (string[])["--cluster", _cluster.InitialMembers] : ["--join", Joins]),
-            .. (PeerAdvertise is null ? (string[])[] : ["--peer-advertise", PeerAdvertise]), .. _cluster.ExtraArguments,
-    ];
+        [
+            "--name",
+            Name,
+            "--data",
+            DataPath,
+            "--listen",
+            ClientAddress,
+            "--peer-listen",
+            PeerAddress,
+            .. (Joins is null ? (string[])["--cluster", _cluster.InitialMembers] : ["--join", Joins]),
+            .. (PeerAdvertise is null ? (string[])[] : ["--peer-advertise", PeerAdvertise]),
+            .. _cluster.ExtraArguments,
+        ];
 
     private string Scheme => _cluster.Certificates is null ? "http" : "https";
 
-    /// <summary>Starts it with the cluster's launcher. With a runner or a <see cref="DllPath"/>, it always gets a process.</summary>
+    /// <summary>
+    /// Starts it with the cluster's launcher. With a runner or a <see cref="DllPath"/>, it always gets a process.
+    /// </summary>
     /// <param name="runner">A program that runs the server; see <see cref="ServerProcess.Start"/>.</param>
     public void Start(IReadOnlyList<string>? runner = null)
     {
         Assert.False(IsRunning, $"{Name} is running already");
         ForgetServer();
-        _server = runner is null && DllPath is null ? _cluster.Launcher.Start(Arguments) : ServerProcess.Start(Arguments, runner, DllPath);
+        _server =
+            runner is null && DllPath is null
+                ? _cluster.Launcher.Start(Arguments)
+                : ServerProcess.Start(Arguments, runner, DllPath);
     }
 
     public void Kill()

@@ -5,7 +5,10 @@ using Grpc.Net.Compression;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The gzip provider for gRPC requests. It limits the decompressed size of a message, and charges that size to the memory budget.</summary>
+/// <summary>
+/// The gzip provider for gRPC requests. It limits the decompressed size of a message, and charges that size to the
+/// memory budget.
+/// </summary>
 internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) : ICompressionProvider
 {
     /// <summary>etcd allows a gRPC message to exceed the request size limit by this many bytes.</summary>
@@ -18,8 +21,8 @@ internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) 
     public string EncodingName => "gzip";
 
     /// <inheritdoc/>
-    public Stream CreateCompressionStream(Stream stream, CompressionLevel? compressionLevel)
-        => new GZipStream(stream, CompressionLevel.Fastest, leaveOpen: true);
+    public Stream CreateCompressionStream(Stream stream, CompressionLevel? compressionLevel) =>
+        new GZipStream(stream, CompressionLevel.Fastest, leaveOpen: true);
 
     /// <inheritdoc/>
     public Stream CreateDecompressionStream(Stream stream)
@@ -30,7 +33,9 @@ internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) 
     }
 
     /// <summary>Decompresses a message of the given request.</summary>
-    /// <exception cref="RpcException">The message is damaged or too large, or does not fit into the memory budget now.</exception>
+    /// <exception cref="RpcException">
+    /// The message is damaged or too large, or does not fit into the memory budget now.
+    /// </exception>
     public byte[] Decompress(byte[] compressed, MessageMemoryLimiter.MeteredRequestBody body)
     {
         // Measure the message first, so that a refused request allocates no memory for its decompressed bytes.
@@ -68,7 +73,8 @@ internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) 
             throw Damaged();
         }
 
-        // GZipStream takes a premature end for a regular one, and a message that is cut after a field is still valid. But gzip ends with its length.
+        // GZipStream takes a premature end for a regular one, and a message that is cut after a field is still valid.
+        // But gzip ends with its length.
         if (length > 0 && BinaryPrimitives.ReadUInt32LittleEndian(compressed.AsSpan(^sizeof(uint))) != length)
         {
             throw Damaged();

@@ -6,9 +6,13 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Sends one gRPC message in chunks, as fast as the client reads, so that the whole message is never in memory.</summary>
-/// <remarks>Protobuf allows fields in any order. The serializer's output is sent first, followed by the message's
-/// <see cref="DeferredKeyValueList"/>.</remarks>
+/// <summary>
+/// Sends one gRPC message in chunks, as fast as the client reads, so that the whole message is never in memory.
+/// </summary>
+/// <remarks>
+/// Protobuf allows fields in any order. The serializer's output is sent first, followed by the message's
+/// <see cref="DeferredKeyValueList"/>.
+/// </remarks>
 internal sealed class ChunkedGrpcResponse
 {
     /// <summary>The size of gRPC's message prefix: a compression flag and the message's length.</summary>
@@ -16,17 +20,19 @@ internal sealed class ChunkedGrpcResponse
 
     private readonly ArrayBufferWriter<byte> _scratch = new();
 
-    /// <summary>The parts of the message. Each part is either encoded bytes, or deferred items with their field number.</summary>
+    /// <summary>
+    /// The parts of the message. Each part is either encoded bytes, or deferred items with their field number.
+    /// </summary>
     private readonly List<(ReadOnlyMemory<byte> Bytes, DeferredKeyValueList? Items, int Field)> _parts = [];
 
     private long _length;
 
-    private ChunkedGrpcResponse()
-    {
-    }
+    private ChunkedGrpcResponse() { }
 
     /// <summary>Sends a response. Completes when the whole response has been written to the connection.</summary>
-    /// <exception cref="Kv.RevisionCompactedException">The revision was compacted before the client had read the whole message.</exception>
+    /// <exception cref="Kv.RevisionCompactedException">
+    /// The revision was compacted before the client had read the whole message.
+    /// </exception>
     public static async Task SendAsync<T>(HttpContext context, T response)
         where T : class, new()
     {
@@ -67,7 +73,8 @@ internal sealed class ChunkedGrpcResponse
 
     private static async Task WriteAsync(HttpContext context, ReadOnlyMemory<byte> bytes)
     {
-        // Write up to twice the chunk size at once: a chunk ends with a whole item, so it usually exceeds ChunkBytes a little.
+        // Write up to twice the chunk size at once: a chunk ends with a whole item, so it usually exceeds ChunkBytes a
+        // little.
         for (int length; !bytes.IsEmpty; bytes = bytes[length..])
         {
             length = Math.Min(bytes.Length, 2 * ResponseMemoryLimiter.ChunkBytes);
@@ -113,7 +120,9 @@ internal sealed class ChunkedGrpcResponse
         AddField(field, add);
     }
 
-    /// <summary>Adds a nested message. The message's length prefix is filled in afterwards, once the length is known.</summary>
+    /// <summary>
+    /// Adds a nested message. The message's length prefix is filled in afterwards, once the length is known.
+    /// </summary>
     private void AddField(int field, Action addMessage)
     {
         (int position, long before) = (_parts.Count, _length);

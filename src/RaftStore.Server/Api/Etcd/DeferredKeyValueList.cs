@@ -8,14 +8,20 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>A placeholder in a response for items that are still in the store. The items are encoded directly from the store while the client reads.
-/// To a serializer, a deferred list looks empty.</summary>
+/// <summary>
+/// A placeholder in a response for items that are still in the store. The items are encoded directly from the store
+/// while the client reads. To a serializer, a deferred list looks empty.
+/// </summary>
 internal sealed class DeferredKeyValueList : List<KeyValue>
 {
-    /// <summary>The key in <see cref="HttpContext.Items"/> for the bytes that the request has copied without a charge.</summary>
+    /// <summary>
+    /// The key in <see cref="HttpContext.Items"/> for the bytes that the request has copied without a charge.
+    /// </summary>
     private static readonly object CopiedBytes = new();
 
-    /// <summary>The key in <see cref="HttpContext.Items"/> for the reservation that the request's later sorts share.</summary>
+    /// <summary>
+    /// The key in <see cref="HttpContext.Items"/> for the reservation that the request's later sorts share.
+    /// </summary>
     private static readonly object SharedSortBytes = new();
 
     private readonly RangeCursor _cursor;
@@ -29,11 +35,17 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// <summary>The encoded length of the longest item, in bytes.</summary>
     public int LongestBytes { get; private set; }
 
-    /// <summary>Reads the items of a range. Ranges are read immediately while the response is short. After that, only the encoded size is computed now;
-    /// the items are read while the response is sent. If the result is a deferred list, the caller must keep the store's reader open until the request
-    /// ends.</summary>
+    /// <summary>
+    /// Reads the items of a range. Ranges are read immediately while the response is short. After that, only the
+    /// encoded size is computed now; the items are read while the response is sent. If the result is a deferred list,
+    /// the caller must keep the store's reader open until the request ends.
+    /// </summary>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
-    public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
+    public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(
+        EtcdCall call,
+        RangeCursor cursor,
+        MemoryLimiter responses
+    )
     {
         long sortingBytes = 0;
         while (call.Http is not null && !cursor.TryMeasureSorting(out sortingBytes))
@@ -41,7 +53,9 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
             await call.NextTimeSlice();
         }
 
-        bool mayKeepSorted = sortingBytes > MessageMemoryLimiter.FreeBytes && await ReserveSortAsync(call.Http!, sortingBytes, responses);
+        bool mayKeepSorted =
+            sortingBytes > MessageMemoryLimiter.FreeBytes
+            && await ReserveSortAsync(call.Http!, sortingBytes, responses);
         DeferredKeyValueList items = new(cursor);
         await cursor.VisitAsync(call.NextTimeSlice, items.Measure);
         bool more = cursor.More;
@@ -51,14 +65,17 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     }
 
     /// <summary>Finds all deferred lists in a response.</summary>
-    public static IEnumerable<DeferredKeyValueList> In(object? response) => response switch
-    {
-        RangeResponse { Kvs: DeferredKeyValueList items } => [items],
-        DeleteRangeResponse { PrevKvs: DeferredKeyValueList items } => [items],
-        TxnResponse { Responses: { } parts } when parts.Exists(part => part.ResponsePut is null)
-            => parts.SelectMany(part => In(part.ResponseRange ?? part.ResponseDeleteRange ?? (object?)part.ResponseTxn)),
-        _ => [],
-    };
+    public static IEnumerable<DeferredKeyValueList> In(object? response) =>
+        response switch
+        {
+            RangeResponse { Kvs: DeferredKeyValueList items } => [items],
+            DeleteRangeResponse { PrevKvs: DeferredKeyValueList items } => [items],
+            TxnResponse { Responses: { } parts } when parts.Exists(part => part.ResponsePut is null) =>
+                parts.SelectMany(part =>
+                    In(part.ResponseRange ?? part.ResponseDeleteRange ?? (object?)part.ResponseTxn)
+                ),
+            _ => [],
+        };
 
     /// <summary>Enumerates the items, copying each one out of the store.</summary>
     public async IAsyncEnumerable<KeyValue> ItemsAsync(HttpContext context)
@@ -71,21 +88,28 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         _cursor.Reset(keepsSorted: false);
     }
 
-    /// <summary>Encodes the next chunk of items as a repeated field. A chunk has about <see cref="ResponseMemoryLimiter.ChunkBytes"/> bytes.</summary>
+    /// <summary>
+    /// Encodes the next chunk of items as a repeated field. A chunk has about
+    /// <see cref="ResponseMemoryLimiter.ChunkBytes"/> bytes.
+    /// </summary>
     /// <returns>True if the last item has been written.</returns>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
     {
         int written = 0;
-        _isWritten = _isWritten || _cursor.VisitSlice((in KvItemSpan item) =>
-        {
-            if (written >= ResponseMemoryLimiter.ChunkBytes)
-            {
-                return false;
-            }
+        _isWritten =
+            _isWritten
+            || _cursor.VisitSlice(
+                (in KvItemSpan item) =>
+                {
+                    if (written >= ResponseMemoryLimiter.ChunkBytes)
+                    {
+                        return false;
+                    }
 
-            written += Write(target, field, item);
-            return true;
-        });
+                    written += Write(target, field, item);
+                    return true;
+                }
+            );
         if (_isWritten)
         {
             // Free what the cursor holds, because the response may have thousands of other ranges.
@@ -95,7 +119,9 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         return _isWritten;
     }
 
-    /// <summary>All ranges of a request share one allowance, because a transaction can have thousands of short ones.</summary>
+    /// <summary>
+    /// All ranges of a request share one allowance, because a transaction can have thousands of short ones.
+    /// </summary>
     private static bool TryTakeFreeBytes(HttpContext http, long bytes)
     {
         long total = bytes + (http.Items.TryGetValue(CopiedBytes, out object? copied) ? (long)copied! : 0);
@@ -103,8 +129,10 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         return total <= MessageMemoryLimiter.FreeBytes;
     }
 
-    /// <summary>A request keeps only its first long sort, because a transaction can have thousands. The others are repeated when they are sent, one at a
-    /// time.</summary>
+    /// <summary>
+    /// A request keeps only its first long sort, because a transaction can have thousands. The others are repeated when
+    /// they are sent, one at a time.
+    /// </summary>
     /// <returns>True if the sorted items may stay in memory until they are sent.</returns>
     private static async ValueTask<bool> ReserveSortAsync(HttpContext http, long bytes, MemoryLimiter responses)
     {

@@ -6,23 +6,34 @@ using RaftStore.Services.Accounts;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
-internal sealed class EtcdAuthService(NodeService node, AuthService auth, Authorizer permissions, PasswordHashing passwords)
+internal sealed class EtcdAuthService(
+    NodeService node,
+    AuthService auth,
+    Authorizer permissions,
+    PasswordHashing passwords
+)
 {
-    private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+    private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create(
+        (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span)
+    );
 
     /// <summary>Reports whether authentication is enabled.</summary>
-    public Task<AuthStatusResponse> StatusAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new AuthStatusResponse
-    {
-        Header = node.Header(),
-        Enabled = auth.IsEnabled,
-        AuthRevision = (ulong)(node.View?.Table<AuthView>().Revision ?? 0),
-    });
+    public Task<AuthStatusResponse> StatusAsync(EtcdCall call, EmptyRequest request) =>
+        Task.FromResult(
+            new AuthStatusResponse
+            {
+                Header = node.Header(),
+                Enabled = auth.IsEnabled,
+                AuthRevision = (ulong)(node.View?.Table<AuthView>().Revision ?? 0),
+            }
+        );
 
     /// <summary>Enables authentication. As in etcd, a user named root must exist first.</summary>
-    public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, [], rules =>
-        rules.FindUser(AuthRole.Root) is not { } root ? throw EtcdErrors.Precondition("root user does not exist")
-        : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
-        : new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: true), null));
+    public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) =>
+        ChangeAsync(call, [], rules => rules.FindUser(AuthRole.Root) is not { } root
+                ? throw EtcdErrors.Precondition("root user does not exist")
+            : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
+            : new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: true), null));
 
     /// <summary>Disables authentication.</summary>
     public Task<HeaderResponse> DisableAsync(EtcdCall call, EmptyRequest request) =>
@@ -31,33 +42,61 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     /// <summary>Checks a user's password and issues a token.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
-        // Check the request's size again now that it is decompressed, because the request stays in memory while it waits for password hashing.
-        Problem? tooLong = await MessageMemoryLimiter.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0));
+        // Check the request's size again now that it is decompressed, because the request stays in memory while it
+        // waits for password hashing.
+        Problem? tooLong = await MessageMemoryLimiter.CheckPublicAsync(
+            (request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)
+        );
         EtcdErrors.ThrowIfAny(tooLong);
         if (!auth.IsEnabled)
         {
             throw EtcdErrors.AuthNotEnabled();
         }
 
-        (NewToken? made, Problem? refused) = await auth.LogInAsync(call.Service, request.Name ?? "", request.Password ?? "", call.Cancelled);
-        return made is not null ? new AuthenticateResponse { Header = node.Header(), Token = made.Token }
-            : throw (refused!.Type == ProblemType.Unauthenticated ? EtcdErrors.WrongPassword(refused) : EtcdErrors.Of(refused));
+        (NewToken? made, Problem? refused) = await auth.LogInAsync(
+            call.Service,
+            request.Name ?? "",
+            request.Password ?? "",
+            call.Cancelled
+        );
+        return made is not null
+            ? new AuthenticateResponse { Header = node.Header(), Token = made.Token }
+            : throw (
+                refused!.Type == ProblemType.Unauthenticated
+                    ? EtcdErrors.WrongPassword(refused)
+                    : EtcdErrors.Of(refused)
+            );
     }
 
     /// <summary>Creates a user.</summary>
     public async Task<HeaderResponse> AddUserAsync(EtcdCall call, AuthNameRequest request)
     {
         string name = CheckName(request.Name, "user name is empty");
-        string hash = request.Options?.NoPassword == true ? "" : await HashAsync(request.Password, request.HashedPassword);
-        return await ChangeAsync(call, [name], rules => rules.FindUser(name) is null
-            ? AuthService.ChangeUser(rules, name, hash, roles: []) : throw EtcdErrors.Precondition("user name already exists"));
+        string hash =
+            request.Options?.NoPassword == true ? "" : await HashAsync(request.Password, request.HashedPassword);
+        return await ChangeAsync(call, [name], rules =>
+            rules.FindUser(name) is null
+                ? AuthService.ChangeUser(rules, name, hash, roles: [])
+                : throw EtcdErrors.Precondition("user name already exists")
+        );
     }
 
-    /// <summary>Changes a user's password. As in etcd, a user who was created without a password cannot be given a password.</summary>
+    /// <summary>
+    /// Changes a user's password. As in etcd, a user who was created without a password cannot be given a password.
+    /// </summary>
     public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, UserChangePasswordRequest request)
     {
-        Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", roles: null, KvConditionKind.Exists,
-            async user => (user is { Secret.Length: > 0 } ? await HashAsync(request.Password, request.HashedPassword) : null, null));
+        Problem? refused = await auth.PutUserAsync(
+            call.Service,
+            request.Name ?? "",
+            roles: null,
+            KvConditionKind.Exists,
+            async user =>
+                (
+                    user is { Secret.Length: > 0 } ? await HashAsync(request.Password, request.HashedPassword) : null,
+                    null
+                )
+        );
         return refused is null ? new HeaderResponse { Header = node.Header() } : throw EtcdErrors.Of(refused);
     }
 
@@ -70,62 +109,84 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
             rules = await ReadAsync(call, RequiredPermission.Auth);
         }
 
-        return new AuthRolesResponse { Header = node.Header(), Roles = [.. FindUser(rules, request.Name).Roles.Order(StringComparer.Ordinal)] };
+        return new AuthRolesResponse
+        {
+            Header = node.Header(),
+            Roles = [.. FindUser(rules, request.Name).Roles.Order(StringComparer.Ordinal)],
+        };
     }
 
     /// <summary>Lists the users.</summary>
     public async Task<AuthUsersResponse> ListUsersAsync(EtcdCall call, EmptyRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Auth);
-        return new AuthUsersResponse { Header = node.Header(), Users = [.. rules.Accounts.Where(account => account.IsUser).Select(user => user.Name)] };
+        return new AuthUsersResponse
+        {
+            Header = node.Header(),
+            Users = [.. rules.Accounts.Where(account => account.IsUser).Select(user => user.Name)],
+        };
     }
 
     /// <summary>Deletes a user.</summary>
-    public Task<HeaderResponse> DeleteUserAsync(EtcdCall call, AuthNameRequest request) => ChangeAsync(call, [request.Name], rules =>
-        rules.IsEnabled && request.Name == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
-        : AuthChangeResult.Remove(rules, FindUser(rules, request.Name)));
+    public Task<HeaderResponse> DeleteUserAsync(EtcdCall call, AuthNameRequest request) =>
+        ChangeAsync(call, [request.Name], rules =>
+            rules.IsEnabled && request.Name == AuthRole.Root
+                ? throw EtcdErrors.InvalidAuthManagement()
+                : AuthChangeResult.Remove(rules, FindUser(rules, request.Name))
+        );
 
     /// <summary>Grants a role to a user.</summary>
-    public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) => ChangeAsync(call, [request.User, request.Role], rules =>
-    {
-        AuthAccount user = FindUser(rules, request.User);
-        string role = request.Role == AuthRole.Root ? AuthRole.Root : FindRole(rules, request.Role).Name;
-        return AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != role), role] });
-    });
+    public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) =>
+        ChangeAsync(call, [request.User, request.Role], rules =>
+        {
+            AuthAccount user = FindUser(rules, request.User);
+            string role = request.Role == AuthRole.Root ? AuthRole.Root : FindRole(rules, request.Role).Name;
+            return AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != role), role] });
+        });
 
     /// <summary>Revokes a user's role.</summary>
-    public Task<HeaderResponse> RevokeRoleAsync(EtcdCall call, UserRevokeRoleRequest request) => ChangeAsync(call, [request.Name, request.Role], rules =>
-    {
-        if (rules.IsEnabled && request is { Name: AuthRole.Root, Role: AuthRole.Root })
+    public Task<HeaderResponse> RevokeRoleAsync(EtcdCall call, UserRevokeRoleRequest request) =>
+        ChangeAsync(call, [request.Name, request.Role], rules =>
         {
-            throw EtcdErrors.InvalidAuthManagement();
-        }
+            if (rules.IsEnabled && request is { Name: AuthRole.Root, Role: AuthRole.Root })
+            {
+                throw EtcdErrors.InvalidAuthManagement();
+            }
 
-        AuthAccount user = FindUser(rules, request.Name);
-        return user.Roles.Contains(request.Role)
-            ? AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != request.Role)] })
-            : throw EtcdErrors.Precondition("role is not granted to the user");
-    });
+            AuthAccount user = FindUser(rules, request.Name);
+            return user.Roles.Contains(request.Role)
+                ? AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != request.Role)] })
+                : throw EtcdErrors.Precondition("role is not granted to the user");
+        });
 
     /// <summary>Creates a role without permissions.</summary>
     public Task<HeaderResponse> AddRoleAsync(EtcdCall call, AuthNameRequest request)
     {
         string name = CheckName(request.Name, "role name is empty");
-        return ChangeAsync(call, [name], rules => rules.FindRole(name) is null
-            ? AuthChangeResult.Put(rules, new AuthRole(name, [], AdminPermissions.None)) : throw EtcdErrors.Precondition("role name already exists"));
+        return ChangeAsync(call, [name], rules =>
+            rules.FindRole(name) is null
+                ? AuthChangeResult.Put(rules, new AuthRole(name, [], AdminPermissions.None))
+                : throw EtcdErrors.Precondition("role name already exists")
+        );
     }
 
     /// <summary>Returns a role's permissions. Users may always read the roles that they have.</summary>
     public async Task<AuthRoleGetResponse> GetRoleAsync(EtcdCall call, AuthRoleRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
-        if (rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) != true
-            && permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused)
+        if (
+            rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) != true
+            && permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused
+        )
         {
             throw EtcdErrors.Of(refused);
         }
 
-        return new AuthRoleGetResponse { Header = node.Header(), Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage).Order(ByKey)] };
+        return new AuthRoleGetResponse
+        {
+            Header = node.Header(),
+            Perm = [.. FindRole(rules, request.Role).Permissions.Select(ToMessage).Order(ByKey)],
+        };
     }
 
     /// <summary>Lists the roles.</summary>
@@ -136,45 +197,71 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     }
 
     /// <summary>Deletes a role, and revokes it from all users and tokens.</summary>
-    public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, [request.Role], rules =>
-        rules.IsEnabled && request.Role == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
-        : AuthService.RemoveRole(rules, FindRole(rules, request.Role)));
+    public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) =>
+        ChangeAsync(call, [request.Role], rules =>
+            rules.IsEnabled && request.Role == AuthRole.Root
+                ? throw EtcdErrors.InvalidAuthManagement()
+                : AuthService.RemoveRole(rules, FindRole(rules, request.Role))
+        );
 
-    /// <summary>Grants a role a permission for a range. If the role already has a permission for the same range, the new permission replaces it.</summary>
+    /// <summary>
+    /// Grants a role a permission for a range. If the role already has a permission for the same range, the new
+    /// permission replaces it.
+    /// </summary>
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
     {
         Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");
-        KeyRange keys = !asked.Key.IsEmpty && EtcdMessages.ToRange(asked.Key, asked.RangeEnd) is { IsEmpty: false } range
-            ? range : throw EtcdErrors.InvalidAuthManagement();
-        KeyPermission granted = new(keys, asked.PermType switch
-        {
-            PermissionType.Read => KeyAccess.Read,
-            PermissionType.Write => KeyAccess.Write,
-            PermissionType.Readwrite => KeyAccess.Read | KeyAccess.Write,
-            _ => throw EtcdErrors.Invalid("unknown permission type"),
-        });
+        KeyRange keys =
+            !asked.Key.IsEmpty && EtcdMessages.ToRange(asked.Key, asked.RangeEnd) is { IsEmpty: false } range
+                ? range
+                : throw EtcdErrors.InvalidAuthManagement();
+        KeyPermission granted = new(
+            keys,
+            asked.PermType switch
+            {
+                PermissionType.Read => KeyAccess.Read,
+                PermissionType.Write => KeyAccess.Write,
+                PermissionType.Readwrite => KeyAccess.Read | KeyAccess.Write,
+                _ => throw EtcdErrors.Invalid("unknown permission type"),
+            }
+        );
         return ChangeAsync(call, [request.Name], rules =>
         {
             AuthRole role = FindRole(rules, request.Name);
             IEnumerable<KeyPermission> others = role.Permissions.Where(permission => !permission.Keys.IsSameAs(keys));
             role = role with { Permissions = [.. others, granted] };
-            return role.EncodedBytes <= AuthRecord.MaxBytes ? AuthChangeResult.Put(rules, role)
-                : throw EtcdErrors.Invalid($"the permissions of a role may take {AuthRecord.MaxBytes} bytes; give the user a second role");
+            return role.EncodedBytes <= AuthRecord.MaxBytes
+                ? AuthChangeResult.Put(rules, role)
+                : throw EtcdErrors.Invalid(
+                    $"the permissions of a role may take {AuthRecord.MaxBytes} bytes; give the user a second role"
+                );
         });
     }
 
     /// <summary>Revokes a role's permission for a range.</summary>
-    public Task<HeaderResponse> RevokePermissionAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, [request.Role], rules =>
-    {
-        AuthRole role = FindRole(rules, request.Role);
-        KeyPermission[] rest = [.. role.Permissions.Where(permission => ToMessage(permission) is var granted
-            && !(granted.Key.Span.SequenceEqual(request.Key.Span) && granted.RangeEnd.Span.SequenceEqual(request.RangeEnd.Span)))];
-        return rest.Length < role.Permissions.Count
-            ? AuthChangeResult.Put(rules, role with { Permissions = rest }) : throw EtcdErrors.Precondition("permission is not granted to the role");
-    });
+    public Task<HeaderResponse> RevokePermissionAsync(EtcdCall call, AuthRoleRequest request) =>
+        ChangeAsync(call, [request.Role], rules =>
+        {
+            AuthRole role = FindRole(rules, request.Role);
+            KeyPermission[] rest =
+            [
+                .. role.Permissions.Where(permission =>
+                    ToMessage(permission) is var granted
+                    && !(
+                        granted.Key.Span.SequenceEqual(request.Key.Span)
+                        && granted.RangeEnd.Span.SequenceEqual(request.RangeEnd.Span)
+                    )
+                ),
+            ];
+            return rest.Length < role.Permissions.Count
+                ? AuthChangeResult.Put(rules, role with { Permissions = rest })
+                : throw EtcdErrors.Precondition("permission is not granted to the role");
+        });
 
-    private static string CheckName(string? name, string empty) => string.IsNullOrEmpty(name) ? throw EtcdErrors.Invalid(empty)
-        : AuthRecord.IsName(name) ? name : throw EtcdErrors.Invalid($"a name has at most {AuthRecord.MaxNameLength} characters");
+    private static string CheckName(string? name, string empty) =>
+        string.IsNullOrEmpty(name) ? throw EtcdErrors.Invalid(empty)
+        : AuthRecord.IsName(name) ? name
+        : throw EtcdErrors.Invalid($"a name has at most {AuthRecord.MaxNameLength} characters");
 
     private static AuthAccount FindUser(AuthView rules, string? name) =>
         rules.FindUser(name ?? "") ?? throw EtcdErrors.Precondition("user name not found");
@@ -182,14 +269,23 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     private static AuthRole FindRole(AuthView rules, string? name) =>
         rules.FindRole(name ?? "") ?? throw EtcdErrors.Precondition("role name not found");
 
-    private static Permission ToMessage(KeyPermission permission) => EtcdPermission.Of(permission) is { } granted
-        ? new Permission { PermType = (PermissionType)granted.Type, Key = granted.Key, RangeEnd = granted.RangeEnd } : new Permission();
+    private static Permission ToMessage(KeyPermission permission) =>
+        EtcdPermission.Of(permission) is { } granted
+            ? new Permission
+            {
+                PermType = (PermissionType)granted.Type,
+                Key = granted.Key,
+                RangeEnd = granted.RangeEnd,
+            }
+            : new Permission();
 
     /// <param name="hashed">A bcrypt hash. If a hash is given, the password is ignored.</param>
     private async Task<string> HashAsync(string? password, string? hashed)
     {
-        (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? PasswordHashing.ReadBcrypt(hashed)
-            : password is { Length: > 0 } ? await passwords.HashAsync(password) : (AuthAccount.LockedSecret, null);
+        (string? hash, Problem? unusable) =
+            hashed is { Length: > 0 } ? PasswordHashing.ReadBcrypt(hashed)
+            : password is { Length: > 0 } ? await passwords.HashAsync(password)
+            : (AuthAccount.LockedSecret, null);
         return hash ?? throw EtcdErrors.Of(unusable!);
     }
 
@@ -199,8 +295,14 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
         return rules ?? throw EtcdErrors.Of(refused!);
     }
 
-    /// <param name="names">What the request changes, and the role that it grants or revokes, for the audit line of a refusal.</param>
-    private async Task<HeaderResponse> ChangeAsync(EtcdCall call, string?[] names, Func<AuthView, AuthChangeResult> decide)
+    /// <param name="names">
+    /// What the request changes, and the role that it grants or revokes, for the audit line of a refusal.
+    /// </param>
+    private async Task<HeaderResponse> ChangeAsync(
+        EtcdCall call,
+        string?[] names,
+        Func<AuthView, AuthChangeResult> decide
+    )
     {
         call.Service.Audit?.NoteAbout(string.Join(", role ", names));
         EtcdErrors.ThrowIfAny(await auth.ChangeAsync(call.Service, decide));

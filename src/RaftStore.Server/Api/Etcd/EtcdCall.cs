@@ -12,8 +12,10 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
     /// <summary>The context for calls to the services. As in etcd, calls wait while there is no leader.</summary>
     public ServiceCallContext Service { get; init; } = Service with { WaitsForLeader = true };
 
-    /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain a
-    /// <see cref="DeferredKeyValueList"/>.</summary>
+    /// <summary>
+    /// The HTTP request, or null for an internal call. The response to an internal call must not contain a
+    /// <see cref="DeferredKeyValueList"/>.
+    /// </summary>
     public HttpContext? Http { get; init; }
 
     /// <summary>For a stream, the connection that is charged for its unread messages; otherwise null.</summary>
@@ -23,7 +25,10 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
     public static EtcdCall OfGrpc(HttpContext context, ApiRequest request, CancellationToken cancelled) =>
         new(request.Call with { Guard = null }, cancelled) { Http = context };
 
-    /// <summary>Reads the header <c>grpc-timeout</c>. No timeout, 0, and more than 24 days all give <see cref="Timeout.Infinite"/>.</summary>
+    /// <summary>
+    /// Reads the header <c>grpc-timeout</c>. No timeout, 0, and more than 24 days all give
+    /// <see cref="Timeout.Infinite"/>.
+    /// </summary>
     /// <exception cref="RpcException">The header is malformed.</exception>
     public static int TimeoutMsOf(HttpRequest request)
     {
@@ -33,13 +38,26 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
             return Timeout.Infinite;
         }
 
-        double unitMs = header[^1] switch { 'H' => 3_600_000, 'M' => 60_000, 'S' => 1000, 'm' => 1, 'u' => 1e-3, 'n' => 1e-6, _ => 0 };
+        double unitMs = header[^1] switch
+        {
+            'H' => 3_600_000,
+            'M' => 60_000,
+            'S' => 1000,
+            'm' => 1,
+            'u' => 1e-3,
+            'n' => 1e-6,
+            _ => 0,
+        };
         if (unitMs == 0 || !ulong.TryParse(header.AsSpan(..^1), CultureInfo.InvariantCulture, out ulong count))
         {
-            throw new RpcException(new Status(StatusCode.InvalidArgument, "invalid grpc-timeout: give a number and a unit, such as 5S"));
+            throw new RpcException(
+                new Status(StatusCode.InvalidArgument, "invalid grpc-timeout: give a number and a unit, such as 5S")
+            );
         }
 
-        return Math.Ceiling(count * unitMs) is > 0 and <= int.MaxValue and double timeoutMs ? (int)timeoutMs : Timeout.Infinite;
+        return Math.Ceiling(count * unitMs) is > 0 and <= int.MaxValue and double timeoutMs
+            ? (int)timeoutMs
+            : Timeout.Infinite;
     }
 
     /// <summary>Waits until a long read may go on.</summary>

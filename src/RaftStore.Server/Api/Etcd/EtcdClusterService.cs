@@ -6,10 +6,20 @@ using Member = RaftStore.Raft.Membership.Member;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's service <c>Cluster</c>. As in etcd, the responses of this service have no revision in their header.</summary>
-internal sealed class EtcdClusterService(NodeService node, KvService store, MemberService members, ServerSettings settings)
+/// <summary>
+/// etcd's service <c>Cluster</c>. As in etcd, the responses of this service have no revision in their header.
+/// </summary>
+internal sealed class EtcdClusterService(
+    NodeService node,
+    KvService store,
+    MemberService members,
+    ServerSettings settings
+)
 {
-    /// <summary>Lists the members. Read replicas are listed as learners, so that tools count no vote for them and auto-sync leaves them out.</summary>
+    /// <summary>
+    /// Lists the members. Read replicas are listed as learners, so that tools count no vote for them and auto-sync
+    /// leaves them out.
+    /// </summary>
     public async Task<MembersResponse> ListAsync(EtcdCall call, MemberListRequest request)
     {
         if (request.Linearizable && (await store.ReadAsync(call.Service, default)).Problem is { } refused)
@@ -20,8 +30,10 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         return ToResponse(node.Members!);
     }
 
-    /// <summary>Adds a member, which need not be running yet. The new member's peer address serves as its name until the member starts and reports its real
-    /// name.</summary>
+    /// <summary>
+    /// Adds a member, which need not be running yet. The new member's peer address serves as its name until the member
+    /// starts and reports its real name.
+    /// </summary>
     public async Task<MemberAddResponse> AddAsync(EtcdCall call, MemberAddRequest request)
     {
         string peer = ToAddress(request.PeerUrls);
@@ -31,7 +43,10 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         }
 
         // Allow only one learner: etcd tools rely on this limit to add members one at a time.
-        if (request.IsLearner && node.Members.Learners.Any(learner => learner is { AutoPromote: false, IsReadReplica: false }))
+        if (
+            request.IsLearner
+            && node.Members.Learners.Any(learner => learner is { AutoPromote: false, IsReadReplica: false })
+        )
         {
             throw EtcdErrors.Precondition("too many learner members in cluster");
         }
@@ -53,7 +68,17 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
 
     /// <summary>Changes a member's peer address.</summary>
     public async Task<MembersResponse> UpdateAsync(EtcdCall call, MemberUpdateRequest request) =>
-        ToResponse(Throw(await members.MoveAsync(call.Service, Find(request.Id), ToAddress(request.PeerUrls), client: null, force: true)));
+        ToResponse(
+            Throw(
+                await members.MoveAsync(
+                    call.Service,
+                    Find(request.Id),
+                    ToAddress(request.PeerUrls),
+                    client: null,
+                    force: true
+                )
+            )
+        );
 
     /// <summary>Promotes a learner to a voter.</summary>
     public async Task<MembersResponse> PromoteAsync(EtcdCall call, MemberIdRequest request)
@@ -65,28 +90,36 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         }
 
         MemberChangeOutcome outcome = node.Members.IsLearner(id)
-            ? await members.PromoteAsync(call.Service, id, force: false) : throw EtcdErrors.Precondition("can only promote a learner member");
+            ? await members.PromoteAsync(call.Service, id, force: false)
+            : throw EtcdErrors.Precondition("can only promote a learner member");
         return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
-            ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader") : ToResponse(Throw(outcome));
+            ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader")
+            : ToResponse(Throw(outcome));
     }
 
-    private static Configuration Throw(in MemberChangeOutcome outcome) => outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
+    private static Configuration Throw(in MemberChangeOutcome outcome) =>
+        outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
 
     private static string ToAddress(List<string>? urls) =>
-        urls is [var url, ..] && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer) && peer.Port > 0
-            && HostPort.TryParse($"{peer.Host}:{peer.Port}", out HostPort address)
-            ? address.ToString() : throw EtcdErrors.Invalid("given member URLs are invalid");
+        urls is [var url, ..]
+        && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer)
+        && peer.Port > 0
+        && HostPort.TryParse($"{peer.Host}:{peer.Port}", out HostPort address)
+            ? address.ToString()
+            : throw EtcdErrors.Invalid("given member URLs are invalid");
 
-    private List<EtcdMember> ToMessages(Configuration configuration) => [.. configuration.Members.Select(member => ToMessage(configuration, member))];
+    private List<EtcdMember> ToMessages(Configuration configuration) =>
+        [.. configuration.Members.Select(member => ToMessage(configuration, member))];
 
-    private EtcdMember ToMessage(Configuration configuration, Member member) => new()
-    {
-        Id = member.Id.Value,
-        Name = member.IsNameless ? null : member.Name,
-        PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
-        ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
-        IsLearner = configuration.IsLearner(member.Id) && (!member.AutoPromote || member.IsSpare),
-    };
+    private EtcdMember ToMessage(Configuration configuration, Member member) =>
+        new()
+        {
+            Id = member.Id.Value,
+            Name = member.IsNameless ? null : member.Name,
+            PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
+            ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
+            IsLearner = configuration.IsLearner(member.Id) && (!member.AutoPromote || member.IsSpare),
+        };
 
     private NodeId Find(ulong id)
     {
@@ -96,5 +129,6 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
 
     private ResponseHeader Header() => node.HeaderAt(0);
 
-    private MembersResponse ToResponse(Configuration configuration) => new() { Header = Header(), Members = ToMessages(configuration) };
+    private MembersResponse ToResponse(Configuration configuration) =>
+        new() { Header = Header(), Members = ToMessages(configuration) };
 }

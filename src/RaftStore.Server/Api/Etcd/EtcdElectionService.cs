@@ -9,7 +9,13 @@ using RaftStore.Services.Watches;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Election</c>. An election is a lock whose keys hold the candidates' values.</summary>
-internal sealed class EtcdElectionService(NodeService node, KvService store, WatchService watches, EtcdLockService locks, EtcdTxnService transactions)
+internal sealed class EtcdElectionService(
+    NodeService node,
+    KvService store,
+    WatchService watches,
+    EtcdLockService locks,
+    EtcdTxnService transactions
+)
 {
     /// <summary>Waits until the caller is elected.</summary>
     public async Task<CampaignResponse> CampaignAsync(EtcdCall call, CampaignRequest request)
@@ -19,7 +25,13 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
         return new CampaignResponse
         {
             Header = node.HeaderAt(ticket.Revision),
-            Leader = new LeaderKey { Name = request.Name, Key = claim.Key, Rev = claim.Token, Lease = claim.Lease },
+            Leader = new LeaderKey
+            {
+                Name = request.Name,
+                Key = claim.Key,
+                Rev = claim.Token,
+                Lease = claim.Lease,
+            },
         };
     }
 
@@ -27,7 +39,12 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
     public async Task<HeaderResponse> ProclaimAsync(EtcdCall call, ProclaimRequest request)
     {
         LeaderKey leader = request.Leader ?? throw MissingLeader();
-        PutRequest put = new() { Key = leader.Key, Value = request.Value, Lease = leader.Lease };
+        PutRequest put = new()
+        {
+            Key = leader.Key,
+            Value = request.Value,
+            Lease = leader.Lease,
+        };
         TxnResponse done = await IfLeaderAsync(call, leader, new RequestOp { RequestPut = put });
         if (!done.Succeeded)
         {
@@ -56,8 +73,10 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
         return found.Kv is null ? throw EtcdErrors.Unknown("election: no leader") : found;
     }
 
-    /// <summary>Streams the leader's key whenever a new leader is elected or the leader proclaims a value. The first message describes the current
-    /// leader.</summary>
+    /// <summary>
+    /// Streams the leader's key whenever a new leader is elected or the leader proclaims a value. The first message
+    /// describes the current leader.
+    /// </summary>
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> responses)
     {
         long sentRevision = 0;
@@ -69,8 +88,14 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
                 continue;
             }
 
-            IAsyncEnumerable<KeyValue> versions = ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision);
-            await foreach (KeyValue version in versions.TakeWhile(version => version.Lease == leader.Lease && version.Version > 0))
+            IAsyncEnumerable<KeyValue> versions = ChangesAsync(
+                call,
+                new WatchQuery(KeyRange.Only(leader.Key)),
+                revision
+            );
+            await foreach (
+                KeyValue version in versions.TakeWhile(version => version.Lease == leader.Lease && version.Version > 0)
+            )
             {
                 await SendAsync(version);
             }
@@ -98,7 +123,10 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
             if (version.ModRevision != sentRevision)
             {
                 sentRevision = version.ModRevision;
-                await responses.WriteAsync(new LeaderResponse { Header = node.HeaderAt(Math.Max(revision, sentRevision)), Kv = version }, call.Cancelled);
+                await responses.WriteAsync(
+                    new LeaderResponse { Header = node.HeaderAt(Math.Max(revision, sentRevision)), Kv = version },
+                    call.Cancelled
+                );
             }
         }
     }
@@ -106,14 +134,20 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
     private static RpcException MissingLeader() => EtcdErrors.Unknown("\"leader\" field must be provided");
 
     /// <returns>The response, without a key if there is no leader, and the permit for a long value.</returns>
-    private async Task<(LeaderResponse Response, IDisposable? Permit)> ReadLeaderAsync(EtcdCall call, ReadOnlyMemory<byte> name)
+    private async Task<(LeaderResponse Response, IDisposable? Permit)> ReadLeaderAsync(
+        EtcdCall call,
+        ReadOnlyMemory<byte> name
+    )
     {
         using ReadOutcome read = await store.ScanAsync(call.Service, default);
         EtcdErrors.ThrowIfAny(read.Problem);
         KvView view = read.View!;
         view.Demand(LockClaim.RangeOf(name.Span));
         LeaderResponse response = new() { Header = node.HeaderAt(view.Revision) };
-        if (view.Locks.Holder(name.Span) is not { } holder || !read.Reader!.TryGet(holder.Key.Span, view.Revision, 0, out _, out int valueBytes, out _))
+        if (
+            view.Locks.Holder(name.Span) is not { } holder
+            || !read.Reader!.TryGet(holder.Key.Span, view.Revision, 0, out _, out int valueBytes, out _)
+        )
         {
             return (response, null);
         }
@@ -131,7 +165,9 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
         }
     }
 
-    /// <summary>Waits for the memory to send a value: its copy, the encoded message, and the connection's buffers.</summary>
+    /// <summary>
+    /// Waits for the memory to send a value: its copy, the encoded message, and the connection's buffers.
+    /// </summary>
     /// <returns>Null for a short value.</returns>
     private async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, int valueBytes)
     {
@@ -149,12 +185,19 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
     /// <returns>Null if the next changes have been compacted.</returns>
     private ValueTask<KeyValue?> WaitForCandidateAsync(EtcdCall call, ReadOnlyMemory<byte> name, long revision) =>
         ChangesAsync(call, new WatchQuery(LockClaim.RangeOf(name.Span)) { HasDeletes = false }, revision)
-            .FirstOrDefaultAsync(put => put.Lease != 0 && put.Key.Span.SequenceEqual(LockClaim.KeyOf(name.Span, put.Lease)));
+            .FirstOrDefaultAsync(put =>
+                put.Lease != 0 && put.Key.Span.SequenceEqual(LockClaim.KeyOf(name.Span, put.Lease))
+            );
 
     /// <summary>Applies an operation only if the key of the election's leader still exists.</summary>
     private async Task<TxnResponse> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
     {
-        Compare isLeader = new() { Key = leader.Key, Target = CompareTarget.Create, CreateRevision = leader.Rev };
+        Compare isLeader = new()
+        {
+            Key = leader.Key,
+            Target = CompareTarget.Create,
+            CreateRevision = leader.Rev,
+        };
         try
         {
             return await transactions.TxnAsync(call, new TxnRequest { Compare = [isLeader], Success = [then] });
@@ -165,7 +208,10 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
         }
     }
 
-    /// <summary>Streams the changes after a revision. A deleted key has version 0. The stream ends if the next changes have been compacted.</summary>
+    /// <summary>
+    /// Streams the changes after a revision. A deleted key has version 0. The stream ends if the next changes have been
+    /// compacted.
+    /// </summary>
     private async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
         (WatchStream? stream, Problem? problem) = await watches.WatchAsync(call.Service, query, afterRevision);

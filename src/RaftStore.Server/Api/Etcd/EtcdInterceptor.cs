@@ -6,11 +6,15 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Performs the same checks as etcd's gRPC interceptors, for learners and for clients that require a leader. The interceptor also ends open streams at
-/// shutdown, and when their credential ends.</summary>
+/// <summary>
+/// Performs the same checks as etcd's gRPC interceptors, for learners and for clients that require a leader. The
+/// interceptor also ends open streams at shutdown, and when their credential ends.
+/// </summary>
 internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>Clients set this metadata key to <c>true</c> so that their calls fail while there is no leader.</summary>
+    /// <summary>
+    /// Clients set this metadata key to <c>true</c> so that their calls fail while there is no leader.
+    /// </summary>
     private const string LeaderHeader = "hasleader";
 
     private const string GatewayLeaderHeader = "Grpc-Metadata-" + LeaderHeader;
@@ -27,13 +31,19 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
         }
     }
 
-    /// <summary>Checks a call when it begins. As in etcd, a learner serves only status calls and serializable reads. Read replicas, and learners that will be
-    /// promoted automatically, are exempt from the restrictions on learners.</summary>
+    /// <summary>
+    /// Checks a call when it begins. As in etcd, a learner serves only status calls and serializable reads. Read
+    /// replicas, and learners that will be promoted automatically, are exempt from the restrictions on learners.
+    /// </summary>
     public void Check(HttpContext context, ApiRequest request, object message)
     {
         EtcdErrors.ThrowIfAny(request.Recheck());
-        if (message is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)
-            && members.Find(node.Id) is { AutoPromote: false, IsReadReplica: false })
+        if (
+            message is not (EmptyRequest or RangeRequest { Serializable: true })
+            && node.Members is { } members
+            && members.IsLearner(node.Id)
+            && members.Find(node.Id) is { AutoPromote: false, IsReadReplica: false }
+        )
         {
             throw EtcdErrors.IsLearner();
         }
@@ -48,15 +58,29 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
     {
         CheckLeader(context);
 
-        // A stream that ends by itself gets the same time to finish as a unary call. etcd's clients do not resume a RangeStream.
-        CancellationToken stopping = ApiRequest.Of(context).Policy.IsLongRunning ? node.Stopping : CancellationToken.None;
+        // A stream that ends by itself gets the same time to finish as a unary call. etcd's clients do not resume a
+        // RangeStream.
+        CancellationToken stopping = ApiRequest.Of(context).Policy.IsLongRunning
+            ? node.Stopping
+            : CancellationToken.None;
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
-        Task responding = handler(call with { Cancelled = end.Token, MemoryOwner = ResponseMemoryLimiter.OwnerOf(context) });
+        Task responding = handler(
+            call with
+            {
+                Cancelled = end.Token,
+                MemoryOwner = ResponseMemoryLimiter.OwnerOf(context),
+            }
+        );
         Task ending = WaitForEndAsync(WantsLeader(context), end.Token);
         Caller caller = call.Service.Caller;
-        Task revoked = caller.IsAuthenticated ? permissions.WhenDeniedAsync(caller, static granted => granted.IsAuthenticated, end.Token) : ending;
+        Task revoked = caller.IsAuthenticated
+            ? permissions.WhenDeniedAsync(caller, static granted => granted.IsAuthenticated, end.Token)
+            : ending;
         Task first = await Task.WhenAny(responding, ending, revoked);
-        bool hasLostCredential = caller.IsAuthenticated && !end.IsCancellationRequested && (first == revoked || IsUnauthenticated(responding));
+        bool hasLostCredential =
+            caller.IsAuthenticated
+            && !end.IsCancellationRequested
+            && (first == revoked || IsUnauthenticated(responding));
         await end.CancelOnContextAsync();
         if (hasLostCredential)
         {
@@ -101,7 +125,9 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
         context.Request.Headers[LeaderHeader] == "true" || context.Request.Headers[GatewayLeaderHeader] == "true";
 
     private static bool IsUnauthenticated(Task responding) =>
-        responding.Exception?.InnerException is AccessDeniedException { IsAuthenticated: false } or RpcException { StatusCode: StatusCode.Unauthenticated };
+        responding.Exception?.InnerException
+            is AccessDeniedException { IsAuthenticated: false }
+                or RpcException { StatusCode: StatusCode.Unauthenticated };
 
     /// <summary>Completes when a stream is cancelled, or has been without the leader that it wants.</summary>
     private async Task WaitForEndAsync(bool wantsLeader, CancellationToken cancelled)

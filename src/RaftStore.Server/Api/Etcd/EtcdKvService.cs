@@ -27,10 +27,22 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             ResponseHeader header = node.HeaderAt(reader.View.Revision);
             if (isShort)
             {
-                bool exists = reader.TryGet(request.Key.Span, header.Revision, MessageMemoryLimiter.FreeBytes, out KvItem item, out int valueBytes, out _);
+                bool exists = reader.TryGet(
+                    request.Key.Span,
+                    header.Revision,
+                    MessageMemoryLimiter.FreeBytes,
+                    out KvItem item,
+                    out int valueBytes,
+                    out _
+                );
                 if (valueBytes == item.Value.Length)
                 {
-                    return new RangeResponse { Header = header, Kvs = exists ? [item.ToMessage()] : null, Count = exists ? 1 : 0 };
+                    return new RangeResponse
+                    {
+                        Header = header,
+                        Kvs = exists ? [item.ToMessage()] : null,
+                        Count = exists ? 1 : 0,
+                    };
                 }
 
                 // Move to the thread pool, because copying and sending the items would block the event loop.
@@ -47,20 +59,29 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     }
 
     /// <summary>Streams a range as several messages, all at the same revision, as etcd 3.7 does.</summary>
-    public async Task RangeStreamAsync(EtcdCall call, RangeRequest request, IServerStreamWriter<RangeStreamResponse> responses)
+    public async Task RangeStreamAsync(
+        EtcdCall call,
+        RangeRequest request,
+        IServerStreamWriter<RangeStreamResponse> responses
+    )
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         call.Service.Audit?.Note(query.Range, KeyAccess.Read);
         if (!(query with { Revision = 0 }).IsSimple)
         {
-            string what = query is { Order: RangeSortOrder.Key, IsDescending: false } ? "revision filters" : "custom sort orders";
+            string what = query is { Order: RangeSortOrder.Key, IsDescending: false }
+                ? "revision filters"
+                : "custom sort orders";
             throw new RpcException(new Status(StatusCode.Unimplemented, $"RangeStream does not support {what}"));
         }
 
         using ReadOutcome read = await store.ScanAsync(call.Service, ConstraintsOf(request));
         RangeCursor cursor = (read.Reader ?? throw ErrorOf(call, query, read.Problem!)).Read(query);
         PageBounds all = await cursor.MeasureAsync(call.Http!);
-        if (await store.Responses.HoldAsync(call.Http!, 2 * MessageMemoryLimiter.BytesForChunks(all.LongestBytes)) is { } refused)
+        if (
+            await store.Responses.HoldAsync(call.Http!, 2 * MessageMemoryLimiter.BytesForChunks(all.LongestBytes)) is
+            { } refused
+        )
         {
             throw EtcdErrors.OfMemory(refused);
         }
@@ -72,7 +93,10 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         {
             if (bytes >= ResponseMemoryLimiter.ChunkBytes)
             {
-                await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
+                await responses.WriteAsync(
+                    new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } },
+                    call.Cancelled
+                );
                 await fairness.NextTimeSlice(call.Service.Caller);
                 ApiRequest.Of(call.Http!).DemandAccess();
                 chunk = [];
@@ -84,7 +108,13 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         }
 
         long count = await cursor.CountAsync(call.NextTimeSlice);
-        RangeResponse last = new() { Header = node.HeaderAt(read.View!.Revision), Kvs = chunk, More = cursor.More, Count = count };
+        RangeResponse last = new()
+        {
+            Header = node.HeaderAt(read.View!.Revision),
+            Kvs = chunk,
+            More = cursor.More,
+            Count = count,
+        };
         await responses.WriteAsync(new RangeStreamResponse { RangeResponse = last }, call.Cancelled);
     }
 
@@ -94,9 +124,16 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         LeaseBinding lease = CheckPut(request);
         call.Service.Audit?.Lease = request.Lease;
         ChangeOutcome outcome = await store.WriteAsync(
-            call.Service, ToCommand(request, lease), request.PrevKv ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop);
+            call.Service,
+            ToCommand(request, lease),
+            request.PrevKv ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop
+        );
         EtcdErrors.ThrowIfAny(outcome.Problem);
-        return new PutResponse { Header = node.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };
+        return new PutResponse
+        {
+            Header = node.HeaderAt(outcome.Result.Revision),
+            PrevKv = outcome.Result.Previous.ToMessage(),
+        };
     }
 
     /// <summary>Deletes a range.</summary>
@@ -106,7 +143,10 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         ChangeOutcome outcome;
         if (request.RangeEnd.IsEmpty)
         {
-            outcome = await store.WriteAsync(call.Service, new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv));
+            outcome = await store.WriteAsync(
+                call.Service,
+                new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv)
+            );
         }
         else if (request.PrevKv)
         {
@@ -118,7 +158,11 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         }
 
         return await RespondAsync(call, outcome, hasWritten: true, async () =>
-            await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with { Header = node.HeaderAt(outcome.Result.Revision) });
+            await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with
+            {
+                Header = node.HeaderAt(outcome.Result.Revision),
+            }
+        );
     }
 
     /// <summary>Drops the history before a revision.</summary>
@@ -133,7 +177,10 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
 
     /// <summary>The command for a put that has passed <see cref="CheckPut"/>.</summary>
     public static PutCommand ToCommand(PutRequest request, LeaseBinding lease) =>
-        new(request.Key.Span, request.Value.Span, wantsPrevious: request.PrevKv, lease: lease) { KeepsValue = request.IgnoreValue };
+        new(request.Key.Span, request.Value.Span, wantsPrevious: request.PrevKv, lease: lease)
+        {
+            KeepsValue = request.IgnoreValue,
+        };
 
     /// <summary>Checks a put.</summary>
     /// <returns>The key's lease.</returns>
@@ -167,13 +214,25 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     {
         (List<KeyValue> items, bool more) = await DeferredKeyValueList.ReadAsync(call, cursor, store.Responses);
         long count = await cursor.CountAsync(call.NextTimeSlice);
-        return new RangeResponse { Kvs = items, More = more, Count = count };
+        return new RangeResponse
+        {
+            Kvs = items,
+            More = more,
+            Count = count,
+        };
     }
 
     /// <summary>Builds the response to a command, and takes ownership of the outcome's reader.</summary>
-    /// <param name="hasWritten">True if the command was a write. If the response to a write cannot be built, the error tells the client that the write was
-    /// still applied.</param>
-    public static async ValueTask<T> RespondAsync<T>(EtcdCall call, ChangeOutcome outcome, bool hasWritten, Func<ValueTask<T>> make)
+    /// <param name="hasWritten">
+    /// True if the command was a write. If the response to a write cannot be built, the error tells the client that the
+    /// write was still applied.
+    /// </param>
+    public static async ValueTask<T> RespondAsync<T>(
+        EtcdCall call,
+        ChangeOutcome outcome,
+        bool hasWritten,
+        Func<ValueTask<T>> make
+    )
         where T : class
     {
         EtcdErrors.ThrowIfAny(outcome.Problem);
@@ -192,15 +251,25 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         }
     }
 
-    /// <summary>Converts a read error. A caller without read permission must not learn whether the revision was compacted.</summary>
-    private RpcException ErrorOf(EtcdCall call, RangeQuery query, Problem problem) => EtcdErrors.Of(
-        problem.Type.Status is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
-        && !store.MayStillRead(call.Service, query.Range) ? Authorizer.Refuse(true) : problem);
+    /// <summary>
+    /// Converts a read error. A caller without read permission must not learn whether the revision was compacted.
+    /// </summary>
+    private RpcException ErrorOf(EtcdCall call, RangeQuery query, Problem problem) =>
+        EtcdErrors.Of(
+            problem.Type.Status
+                is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
+            && !store.MayStillRead(call.Service, query.Range)
+                ? Authorizer.Refuse(true)
+                : problem
+        );
 
-    private static ReadConstraints ConstraintsOf(RangeRequest request)
-        => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
+    private static ReadConstraints ConstraintsOf(RangeRequest request) =>
+        new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
 
-    /// <summary>Releases the reader. If the response still has items to read from the store, the reader stays open until the request ends.</summary>
+    /// <summary>
+    /// Releases the reader. If the response still has items to read from the store, the reader stays open until the
+    /// request ends.
+    /// </summary>
     private static void Release(EtcdCall call, KvReader? reader, object? response)
     {
         if (reader is not null && DeferredKeyValueList.In(response).Any())

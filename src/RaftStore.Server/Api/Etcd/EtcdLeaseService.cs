@@ -19,7 +19,10 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>The memory of a renewal in flight. 300,000 of them took a node to 483 MiB.</summary>
     private const int RenewalBytes = 1536;
 
-    /// <summary>A response that waits no longer than this for its turn still has the whole TTL, in milliseconds. The leader allows for that delay.</summary>
+    /// <summary>
+    /// A response that waits no longer than this for its turn still has the whole TTL, in milliseconds. The leader
+    /// allows for that delay.
+    /// </summary>
     private const int MaxLateMs = Node.LeaseReport.ResponseTimeMs / 2;
 
     /// <summary>The memory overhead of a key or a lease in a response.</summary>
@@ -40,7 +43,12 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         long ttl = Math.Max(request.Ttl, MinTtl);
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new GrantLeaseCommand(request.Id, ttl * 1000));
         EtcdErrors.ThrowIfAny(outcome.Problem);
-        return new LeaseGrantResponse { Header = node.HeaderAt(outcome.Result.Revision), Id = outcome.Result.Lease!.Value.Id, Ttl = ttl };
+        return new LeaseGrantResponse
+        {
+            Header = node.HeaderAt(outcome.Result.Revision),
+            Id = outcome.Result.Lease!.Value.Id,
+            Ttl = ttl,
+        };
     }
 
     /// <summary>Revokes a lease and deletes its keys.</summary>
@@ -52,7 +60,11 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     }
 
     /// <summary>Renews leases until the client ends the stream. Responses are in the order of the requests.</summary>
-    public async Task KeepAliveAsync(EtcdCall call, IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses)
+    public async Task KeepAliveAsync(
+        EtcdCall call,
+        IAsyncStreamReader<LeaseKeepAliveRequest> requests,
+        IServerStreamWriter<LeaseKeepAliveResponse> responses
+    )
     {
         using CancellationTokenSource failed = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
         ConnectionMemory? memory = (call.MemoryOwner as ClientPipeWriter)?.Memory;
@@ -86,7 +98,14 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         {
             try
             {
-                LeaseKeepAliveResponse response = await RenewInTurnAsync(call with { Cancelled = failed.Token }, id, previous);
+                LeaseKeepAliveResponse response = await RenewInTurnAsync(
+                    call with
+                    {
+                        Cancelled = failed.Token,
+                    },
+                    id,
+                    previous
+                );
                 if (!failed.IsCancellationRequested)
                 {
                     await responses.WriteAsync(response, call.Cancelled);
@@ -94,7 +113,8 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             }
             catch (Exception exception)
             {
-                // If each renewal rethrew the error of the one before, the copies of its growing stack trace would take quadratic memory.
+                // If each renewal rethrew the error of the one before, the copies of its growing stack trace would take
+                // quadratic memory.
                 await previous;
                 failure ??= ExceptionDispatchInfo.Capture(exception);
                 await failed.CancelOnContextAsync();
@@ -113,7 +133,12 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         KvView view = await ReadAsync(call);
         if (view.Table<LeasesView>().Find(request.Id) is not { } lease)
         {
-            return new LeaseTimeToLiveResponse { Header = node.HeaderAt(view.Revision), Id = request.Id, Ttl = -1 };
+            return new LeaseTimeToLiveResponse
+            {
+                Header = node.HeaderAt(view.Revision),
+                Id = request.Id,
+                Ttl = -1,
+            };
         }
 
         if (request.Keys)
@@ -123,7 +148,10 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         }
 
         long remainingMs = await leases.RemainingMsAsync(call.Service, view, lease);
-        using IDisposable? copying = await ReserveAsync(call, request.Keys ? lease.KeyBytes + ((long)lease.Keys.Count * ItemBytes) : 0);
+        using IDisposable? copying = await ReserveAsync(
+            call,
+            request.Keys ? lease.KeyBytes + ((long)lease.Keys.Count * ItemBytes) : 0
+        );
         return new LeaseTimeToLiveResponse
         {
             Header = node.HeaderAt(view.Revision),
@@ -155,13 +183,15 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>Renews a lease, and waits for the stream's previous response.</summary>
     private async ValueTask<LeaseKeepAliveResponse> RenewInTurnAsync(EtcdCall call, long id, Task previous)
     {
-        // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the header's revision.
+        // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the
+        // header's revision.
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await RenewAsync(call, id);
         long renewedMs = previous.IsCompleted ? long.MaxValue : node.Host.Clock.NowMs;
         await previous;
 
-        // A renewal in memory can overtake one that waits for the log. The client counts the TTL from the response, so it gets only the time that is left.
+        // A renewal in memory can overtake one that waits for the log. The client counts the TTL from the response, so
+        // it gets only the time that is left.
         long lateMs = node.Host.Clock.NowMs - renewedMs is > MaxLateMs and long waitedMs ? waitedMs : 0;
         if (outcome.Result.Lease?.TtlMs - lateMs < KvLease.MinTtlMs && !call.Cancelled.IsCancellationRequested)
         {
@@ -169,15 +199,25 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             lateMs = 0;
         }
 
-        // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end the stream, and the client's other leases
-        // would no longer be renewed.
-        return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
+        // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end
+        // the stream, and the client's other leases would no longer be renewed.
+        return
+            outcome.Problem is { } refused
+            && refused.Type != ProblemType.LeaseNotFound
+            && refused.Type != ProblemType.Forbidden
             ? throw EtcdErrors.Of(refused)
-            : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs - lateMs ?? 0) / 1000 };
+            : new LeaseKeepAliveResponse
+            {
+                Header = header,
+                Id = id,
+                Ttl = (outcome.Result.Lease?.TtlMs - lateMs ?? 0) / 1000,
+            };
     }
 
     /// <summary>Before a long list is copied: waits for its memory, and for a turn among the long reads.</summary>
-    /// <returns>The permit, which is needed only until the finished response gets its own; null for a short list.</returns>
+    /// <returns>
+    /// The permit, which is needed only until the finished response gets its own; null for a short list.
+    /// </returns>
     private async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, long bytes)
     {
         if (bytes <= MessageMemoryLimiter.FreeBytes || call.Http is not { } http)

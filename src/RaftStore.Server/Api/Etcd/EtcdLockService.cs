@@ -7,12 +7,18 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>etcd's service <c>Lock</c>.</summary>
 internal sealed class EtcdLockService(NodeService node, KvService store, LockService locks, EtcdKvService keys)
 {
-    /// <summary>The TTL of the lease that the server grants if the caller passes none. As in etcd, nobody renews it.</summary>
+    /// <summary>
+    /// The TTL of the lease that the server grants if the caller passes none. As in etcd, nobody renews it.
+    /// </summary>
     private const long LeaseTtlMs = 60_000;
 
-    /// <summary>As in etcd 3.5.30, the lock and election services return the store's errors without their status codes.</summary>
+    /// <summary>
+    /// As in etcd 3.5.30, the lock and election services return the store's errors without their status codes.
+    /// </summary>
     public static RpcException WithoutCode(RpcException refused) =>
-        refused.StatusCode is StatusCode.NotFound or StatusCode.InvalidArgument ? EtcdErrors.Unknown(refused.Status.Detail) : refused;
+        refused.StatusCode is StatusCode.NotFound or StatusCode.InvalidArgument
+            ? EtcdErrors.Unknown(refused.Status.Detail)
+            : refused;
 
     /// <summary>Waits for a lock.</summary>
     public async Task<LockResponse> LockAsync(EtcdCall call, LockRequest request)
@@ -41,7 +47,11 @@ internal sealed class EtcdLockService(NodeService node, KvService store, LockSer
             lease = granted.Result.Lease!.Value.Id;
         }
 
-        AcquireLockCommand request = new(name.ToArray(), Owner: "", TtlMs: 0, Waits: true) { Lease = lease, Value = value };
+        AcquireLockCommand request = new(name.ToArray(), Owner: "", TtlMs: 0, Waits: true)
+        {
+            Lease = lease,
+            Value = value,
+        };
         LockOutcome outcome = await locks.AcquireAsync(call.Service, request, waitMs: KvLease.MaxTtlMs, call.Cancelled);
         if (outcome.Problem is not { } problem)
         {
@@ -54,6 +64,8 @@ internal sealed class EtcdLockService(NodeService node, KvService store, LockSer
         }
 
         call.Cancelled.ThrowIfCancellationRequested();
-        throw problem.Type == ProblemType.LockNotHeld ? EtcdErrors.Unknown("mutex: session is expired") : WithoutCode(EtcdErrors.Of(problem));
+        throw problem.Type == ProblemType.LockNotHeld
+            ? EtcdErrors.Unknown("mutex: session is expired")
+            : WithoutCode(EtcdErrors.Of(problem));
     }
 }

@@ -15,7 +15,13 @@ using RaftStore.Services.Members;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Maintenance</c>. Responses describe only the node that handles the call.</summary>
-internal sealed class EtcdMaintenanceService(NodeService node, KvService store, MemberService members, HealthService health, ServerSettings settings)
+internal sealed class EtcdMaintenanceService(
+    NodeService node,
+    KvService store,
+    MemberService members,
+    HealthService health,
+    ServerSettings settings
+)
 {
     /// <summary>The cluster version reported to clients. As in etcd, the cluster version's patch number is 0.</summary>
     public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
@@ -23,9 +29,16 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     private ulong Self => node.Id.Value;
 
     /// <summary>Always fails: there is no older etcd version to downgrade to.</summary>
-    public static Task<HeaderResponse> DowngradeAsync(EtcdCall call, DowngradeRequest request) => throw (
-        request.Action == DowngradeAction.Cancel ? EtcdErrors.Precondition("no inflight downgrade job")
-        : EtcdErrors.Invalid(Version.TryParse(request.Version, out _) ? "invalid downgrade target version" : "wrong downgrade target version format"));
+    public static Task<HeaderResponse> DowngradeAsync(EtcdCall call, DowngradeRequest request) =>
+        throw (
+            request.Action == DowngradeAction.Cancel
+                ? EtcdErrors.Precondition("no inflight downgrade job")
+                : EtcdErrors.Invalid(
+                    Version.TryParse(request.Version, out _)
+                        ? "invalid downgrade target version"
+                        : "wrong downgrade target version format"
+                )
+        );
 
     /// <summary>Responds to <c>GET /version</c>.</summary>
     public ValueTask<Problem?> VersionAsync(HttpContext context, ApiRequest request)
@@ -44,42 +57,51 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     {
         NodeStatus status = node.Status;
         long size = PublicSize();
-        return Task.FromResult(new StatusResponse
-        {
-            Header = node.Header(),
-            Version = settings.EtcdVersion.ToString(),
-            DbSize = size,
-            DbSizeInUse = size,
-            Leader = status.Leader.Value,
-            RaftIndex = (ulong)status.CommitIndex,
-            RaftTerm = (ulong)status.Term,
-            RaftAppliedIndex = (ulong)status.AppliedIndex,
-            IsLearner = status.Configuration.IsLearner(node.Id),
-            Errors =
-            [
-                .. status.IsLeaderless ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
-                .. Alarms.Of(node).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
-            ],
-            StorageVersion = ClusterVersion,
-            DbSizeQuota = node.View is { } view ? QuotaUsage.Of(view, settings.QuotaBytes).LimitBytes : 0,
-            DowngradeInfo = new DowngradeInfo(),
-        });
+        return Task.FromResult(
+            new StatusResponse
+            {
+                Header = node.Header(),
+                Version = settings.EtcdVersion.ToString(),
+                DbSize = size,
+                DbSizeInUse = size,
+                Leader = status.Leader.Value,
+                RaftIndex = (ulong)status.CommitIndex,
+                RaftTerm = (ulong)status.Term,
+                RaftAppliedIndex = (ulong)status.AppliedIndex,
+                IsLearner = status.Configuration.IsLearner(node.Id),
+                Errors =
+                [
+                    .. status.IsLeaderless ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
+                    .. Alarms.Of(node).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
+                ],
+                StorageVersion = ClusterVersion,
+                DbSizeQuota = node.View is { } view ? QuotaUsage.Of(view, settings.QuotaBytes).LimitBytes : 0,
+                DowngradeInfo = new DowngradeInfo(),
+            }
+        );
     }
 
-    /// <summary>Lists, raises or clears alarms. An alarm means that the store or a disk is full, or that this node's data is corrupt. Alarms normally clear
-    /// when their cause is gone. The NOSPACE alarm stays active if an operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the
-    /// response names the alarm that the request raised or cleared.</summary>
+    /// <summary>
+    /// Lists, raises or clears alarms. An alarm means that the store or a disk is full, or that this node's data is
+    /// corrupt. Alarms normally clear when their cause is gone. The NOSPACE alarm stays active if an operator or
+    /// <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response names the alarm that the request
+    /// raised or cleared.
+    /// </summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool isSet = request.Action == AlarmAction.Activate;
         if (request.Action == AlarmAction.Get)
         {
-            return ToResponse(Alarms.Of(node).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
+            return ToResponse(
+                Alarms.Of(node).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm)
+            );
         }
 
         if (!isSet && request.Alarm == AlarmType.Corrupt && node.Status.Divergence is not null)
         {
-            throw EtcdErrors.Precondition("the alarm CORRUPT cannot be disarmed, because this member's state differs; replace it with kvctl member replace");
+            throw EtcdErrors.Precondition(
+                "the alarm CORRUPT cannot be disarmed, because this member's state differs; replace it with kvctl member replace"
+            );
         }
 
         if (request.Alarm != AlarmType.Nospace || isSet == await IsReadOnlyAsync(call))
@@ -88,38 +110,57 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         }
 
         KvSettingChange change = new(KvSetting.Find("readOnly")!, isSet ? 1 : 0);
-        ReadOutcome outcome = await store.ChangeSettingsAsync(call.Service with { Permission = RequiredPermission.Settings }, [change]);
+        ReadOutcome outcome = await store.ChangeSettingsAsync(
+            call.Service with
+            {
+                Permission = RequiredPermission.Settings,
+            },
+            [change]
+        );
         EtcdErrors.ThrowIfAny(outcome.Problem);
         return ToResponse([request.Alarm]);
 
-        AlarmResponse ToResponse(IEnumerable<AlarmType> alarms)
-            => new() { Header = node.Header(), Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })] };
+        AlarmResponse ToResponse(IEnumerable<AlarmType> alarms) =>
+            new()
+            {
+                Header = node.Header(),
+                Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })],
+            };
     }
 
     /// <summary>Does nothing: the store needs no defragmentation.</summary>
-    public Task<HeaderResponse> DefragmentAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new HeaderResponse { Header = node.Header() });
+    public Task<HeaderResponse> DefragmentAsync(EtcdCall call, EmptyRequest request) =>
+        Task.FromResult(new HeaderResponse { Header = node.Header() });
 
     /// <summary>Returns a hash of this node's current data.</summary>
-    public async Task<HashResponse> HashAsync(EtcdCall call, EmptyRequest request)
-        => await HashKvAsync(call, new HashKvRequest()) with { CompactRevision = 0, HashRevision = 0 };
+    public async Task<HashResponse> HashAsync(EtcdCall call, EmptyRequest request) =>
+        await HashKvAsync(call, new HashKvRequest()) with
+        {
+            CompactRevision = 0,
+            HashRevision = 0,
+        };
 
     /// <summary>Returns a hash of the keys at a revision. The hash is the same on all members.</summary>
     public async Task<HashResponse> HashKvAsync(EtcdCall call, HashKvRequest request)
     {
         long? revision = request.Revision <= 0 ? null : request.Revision;
-        using ReadOutcome read = await store.ReadAsync(call.Service, new ReadConstraints(IsStale: true, Revision: revision) { ReadsKeys = true });
+        using ReadOutcome read = await store.ReadAsync(
+            call.Service,
+            new ReadConstraints(IsStale: true, Revision: revision) { ReadsKeys = true }
+        );
         EtcdErrors.ThrowIfAny(read.Problem);
         KvView view = read.View!;
         XxHash32 hash = new();
         byte[] numbers = new byte[2 * sizeof(long)];
-        await read.Reader!.Read(new RangeQuery(KeyRange.From(default)) { Revision = revision ?? 0 }).VisitAsync(call.NextTimeSlice, (in KvItemSpan item) =>
-        {
-            BinaryPrimitives.WriteInt64LittleEndian(numbers, item.ModRevision);
-            BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(sizeof(long)), item.Version);
-            hash.Append(numbers);
-            hash.Append(item.KeyAndValue);
-            return true;
-        });
+        await read.Reader!.Read(new RangeQuery(KeyRange.From(default)) { Revision = revision ?? 0 })
+            .VisitAsync(call.NextTimeSlice, (in KvItemSpan item) =>
+            {
+                BinaryPrimitives.WriteInt64LittleEndian(numbers, item.ModRevision);
+                BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(sizeof(long)), item.Version);
+                hash.Append(numbers);
+                hash.Append(item.KeyAndValue);
+                return true;
+            });
         return new HashResponse
         {
             Header = node.HeaderAt(view.Revision),
@@ -139,7 +180,11 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         }
 
         NodeId target = new(unchecked((uint)request.TargetId));
-        if (target.Value != request.TargetId || !status.Configuration.IsMember(target) || status.Configuration.IsLearner(target))
+        if (
+            target.Value != request.TargetId
+            || !status.Configuration.IsMember(target)
+            || status.Configuration.IsLearner(target)
+        )
         {
             throw EtcdErrors.BadTransferee();
         }
@@ -150,10 +195,10 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     }
 
     /// <summary>Responds to <c>grpc.health.v1.Health</c>.</summary>
-    public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) => Task.FromResult(new HealthCheckResponse
-    {
-        Status = health.IsInService() ? ServingStatus.Serving : ServingStatus.NotServing,
-    });
+    public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) =>
+        Task.FromResult(
+            new HealthCheckResponse { Status = health.IsInService() ? ServingStatus.Serving : ServingStatus.NotServing }
+        );
 
     private async Task<bool> IsReadOnlyAsync(EtcdCall call)
     {
@@ -162,8 +207,12 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         return read.View!.Limits.IsReadOnly;
     }
 
-    /// <summary>The store's size, in a form that is safe to show to any caller. With authentication enabled, the size is rounded up to whole MiB to hide the
-    /// lengths of values.</summary>
-    private long PublicSize() => node.View is not { } view ? 0
-        : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
+    /// <summary>
+    /// The store's size, in a form that is safe to show to any caller. With authentication enabled, the size is rounded
+    /// up to whole MiB to hide the lengths of values.
+    /// </summary>
+    private long PublicSize() =>
+        node.View is not { } view ? 0
+        : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20
+        : view.UsedBytes;
 }

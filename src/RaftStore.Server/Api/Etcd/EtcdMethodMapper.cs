@@ -4,12 +4,19 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. All endpoints of one method share a handler and a
-/// policy.</summary>
+/// <summary>
+/// Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. All endpoints of one method share a
+/// handler and a policy.
+/// </summary>
 internal sealed class EtcdMethodMapper(
-    EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors, InternalErrorReporter internalErrors,
-    Authenticator authenticator, UnaryGrpcHandler unary)
-    : IServiceMethodProvider<EtcdMethodMapper>
+    EtcdInterceptor interceptor,
+    JsonGateway gateway,
+    MessageMemoryLimiter memory,
+    IErrorFormat errors,
+    InternalErrorReporter internalErrors,
+    Authenticator authenticator,
+    UnaryGrpcHandler unary
+) : IServiceMethodProvider<EtcdMethodMapper>
 {
     private static readonly string[] GatewayPrefixes = ["/v3", "/v3beta"];
 
@@ -21,65 +28,124 @@ internal sealed class EtcdMethodMapper(
     /// <summary>Adds a method with one request and one response.</summary>
     /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
     public EtcdMethod Unary<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
+        Method<TRequest, TResponse> method,
+        RequiredPermission permission,
+        Func<EtcdCall, TRequest, Task<TResponse>> handler,
+        params string[] jsonPaths
+    )
         where TRequest : class, new()
-        where TResponse : class, new() => Add(permission, new EtcdMethod(
-            method, jsonPaths, (context, request) => gateway.CallAsync(context, request, handler),
-            HandleUnary: context => unary.HandleAsync(context, handler)));
+        where TResponse : class, new() =>
+        Add(
+            permission,
+            new EtcdMethod(
+                method,
+                jsonPaths,
+                (context, request) => gateway.CallAsync(context, request, handler),
+                HandleUnary: context => unary.HandleAsync(context, handler)
+            )
+        );
 
     /// <summary>Adds a method with one request and many responses.</summary>
-    public EtcdMethod ServerStream<TRequest, TResponse>(Method<TRequest, TResponse> method, RequiredPermission permission,
-        Func<EtcdCall, TRequest, IServerStreamWriter<TResponse>, Task> handler, params string[] jsonPaths)
+    public EtcdMethod ServerStream<TRequest, TResponse>(
+        Method<TRequest, TResponse> method,
+        RequiredPermission permission,
+        Func<EtcdCall, TRequest, IServerStreamWriter<TResponse>, Task> handler,
+        params string[] jsonPaths
+    )
         where TRequest : class, new()
-        where TResponse : class => Add(permission, new EtcdMethod(
-            method, jsonPaths,
-            (context, request) => gateway.StreamAsync<TRequest, TResponse>(
-                context, request, (call, requests, responses) => handler(call, requests[0], responses)),
-            (grpc, metadata) => grpc.AddServerStreamingMethod(
-                memory.LimitDecoding(method), metadata,
-                (_, request, responses, context) => StreamAsync(context, call => handler(call, request, responses)))));
+        where TResponse : class =>
+        Add(
+            permission,
+            new EtcdMethod(
+                method,
+                jsonPaths,
+                (context, request) =>
+                    gateway.StreamAsync<TRequest, TResponse>(context, request, (call, requests, responses) =>
+                        handler(call, requests[0], responses)
+                    ),
+                (grpc, metadata) =>
+                    grpc.AddServerStreamingMethod(
+                        memory.LimitDecoding(method),
+                        metadata,
+                        (_, request, responses, context) =>
+                            StreamAsync(context, call => handler(call, request, responses))
+                    )
+            )
+        );
 
     /// <summary>Adds a method with many requests and many responses.</summary>
-    public EtcdMethod DuplexStream<TRequest, TResponse>(Method<TRequest, TResponse> method, RequiredPermission permission,
-        Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> handler, params string[] jsonPaths)
+    public EtcdMethod DuplexStream<TRequest, TResponse>(
+        Method<TRequest, TResponse> method,
+        RequiredPermission permission,
+        Func<EtcdCall, IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, Task> handler,
+        params string[] jsonPaths
+    )
         where TRequest : class, new()
-        where TResponse : class => Add(permission, new EtcdMethod(
-            method, jsonPaths,
-            (context, request) => gateway.StreamAsync<TRequest, TResponse>(
-                context, request, (call, requests, responses) => handler(call, new ListStreamReader<TRequest>(requests), responses)),
-            (grpc, metadata) => grpc.AddDuplexStreamingMethod(
-                memory.LimitDecoding(method), metadata,
-                (_, requests, responses, context) => StreamAsync(context, call => handler(call, ExtendingLogin(call.Http!, requests), responses)))));
+        where TResponse : class =>
+        Add(
+            permission,
+            new EtcdMethod(
+                method,
+                jsonPaths,
+                (context, request) =>
+                    gateway.StreamAsync<TRequest, TResponse>(context, request, (call, requests, responses) =>
+                        handler(call, new ListStreamReader<TRequest>(requests), responses)
+                    ),
+                (grpc, metadata) =>
+                    grpc.AddDuplexStreamingMethod(
+                        memory.LimitDecoding(method),
+                        metadata,
+                        (_, requests, responses, context) =>
+                            StreamAsync(context, call => handler(call, ExtendingLogin(call.Http!, requests), responses))
+                    )
+            )
+        );
 
     /// <summary>Maps the methods that have been added.</summary>
     public void MapAll(IEndpointRouteBuilder routes)
     {
         foreach (EtcdMethod method in _methods)
         {
-            foreach (string path in GatewayPrefixes.SelectMany(prefix => method.JsonPaths.Select(path => prefix + path)))
+            foreach (
+                string path in GatewayPrefixes.SelectMany(prefix => method.JsonPaths.Select(path => prefix + path))
+            )
             {
-                routes.MapPost(path, method.HandleJson).WithMetricName("etcd").WithBodyLimit(gateway.BodyLimit).WithMetadata(method).Add(method.ApplyTo);
+                routes
+                    .MapPost(path, method.HandleJson)
+                    .WithMetricName("etcd")
+                    .WithBodyLimit(gateway.BodyLimit)
+                    .WithMetadata(method)
+                    .Add(method.ApplyTo);
             }
 
             if (method.HandleUnary is { } handler)
             {
-                routes.MapPost(method.Method.FullName, handler).WithMetadata(method, GrpcPolicyOf(method)).Add(method.ApplyTo);
+                routes
+                    .MapPost(method.Method.FullName, handler)
+                    .WithMetadata(method, GrpcPolicyOf(method))
+                    .Add(method.ApplyTo);
             }
         }
 
-        routes.MapGrpcService<EtcdMethodMapper>().Add(endpoint =>
-        {
-            EtcdMethod method = endpoint.Metadata.OfType<EtcdMethod>().Single();
-            method.ApplyTo(endpoint);
-            RequestDelegate grpc = endpoint.RequestDelegate!;
-            endpoint.RequestDelegate = context =>
+        routes
+            .MapGrpcService<EtcdMethodMapper>()
+            .Add(endpoint =>
             {
-                ApiRequest request = ApiRequest.Of(context);
-                EtcdInterceptor.NoteGrpcCall(context, request);
-                memory.LimitRequest(context, request.IsPublic, isDuplex: method.Method.Type == MethodType.DuplexStreaming);
-                return grpc(context);
-            };
-        });
+                EtcdMethod method = endpoint.Metadata.OfType<EtcdMethod>().Single();
+                method.ApplyTo(endpoint);
+                RequestDelegate grpc = endpoint.RequestDelegate!;
+                endpoint.RequestDelegate = context =>
+                {
+                    ApiRequest request = ApiRequest.Of(context);
+                    EtcdInterceptor.NoteGrpcCall(context, request);
+                    memory.LimitRequest(
+                        context,
+                        request.IsPublic,
+                        isDuplex: method.Method.Type == MethodType.DuplexStreaming
+                    );
+                    return grpc(context);
+                };
+            });
     }
 
     /// <inheritdoc/>
@@ -87,22 +153,39 @@ internal sealed class EtcdMethodMapper(
     {
         foreach (EtcdMethod method in _methods)
         {
-            method.AddStream?.Invoke(context, [method, GrpcPolicyOf(method), new HttpMethodMetadata([HttpMethods.Post])]);
+            method.AddStream?.Invoke(
+                context,
+                [method, GrpcPolicyOf(method), new HttpMethodMetadata([HttpMethods.Post])]
+            );
         }
     }
 
     private static EndpointPolicy GrpcPolicyOf(EtcdMethod method) =>
-        new() { MetricName = method.Method.FullName.TrimStart('/'), IsGrpc = true, RunsInline = true };
+        new()
+        {
+            MetricName = method.Method.FullName.TrimStart('/'),
+            IsGrpc = true,
+            RunsInline = true,
+        };
 
     private IAsyncStreamReader<T> ExtendingLogin<T>(HttpContext context, IAsyncStreamReader<T> requests) =>
         RequestAuthenticator.CredentialsOf(context, ApiRequest.Of(context)) is { } token
-            ? new LoginExtendingReader<T>(requests, authenticator, token) : requests;
+            ? new LoginExtendingReader<T>(requests, authenticator, token)
+            : requests;
 
     private EtcdMethod Add(RequiredPermission permission, EtcdMethod method)
     {
         _methods.Add(method);
-        return method.RequirePermission(permission)
-            .WithPolicy(policy => policy with { IsEtcd = true, ErrorFormat = errors, IsLongRunning = method.Method.Type != MethodType.Unary });
+        return method
+            .RequirePermission(permission)
+            .WithPolicy(policy =>
+                policy with
+                {
+                    IsEtcd = true,
+                    ErrorFormat = errors,
+                    IsLongRunning = method.Method.Type != MethodType.Unary,
+                }
+            );
     }
 
     private async Task StreamAsync(ServerCallContext context, Func<EtcdCall, Task> handler)
@@ -110,7 +193,11 @@ internal sealed class EtcdMethodMapper(
         try
         {
             HttpContext http = context.GetHttpContext();
-            await interceptor.RunStreamAsync(http, EtcdCall.OfGrpc(http, ApiRequest.Of(http), context.CancellationToken), handler);
+            await interceptor.RunStreamAsync(
+                http,
+                EtcdCall.OfGrpc(http, ApiRequest.Of(http), context.CancellationToken),
+                handler
+            );
             if (http.RequestAborted.IsCancellationRequested)
             {
                 context.Status = Status.DefaultCancelled;
@@ -122,20 +209,31 @@ internal sealed class EtcdMethodMapper(
         }
     }
 
-    /// <summary>Converts a handler's exception for the gRPC library, and logs it if it is unexpected. The library catches all exceptions, so the middleware
-    /// never sees them.</summary>
+    /// <summary>
+    /// Converts a handler's exception for the gRPC library, and logs it if it is unexpected. The library catches all
+    /// exceptions, so the middleware never sees them.
+    /// </summary>
     /// <returns>Null if the exception needs no conversion.</returns>
-    private Exception? Translate(ServerCallContext context, Exception exception) => exception switch
-    {
-        RpcException or OperationCanceledException or IOException => null,
+    private Exception? Translate(ServerCallContext context, Exception exception) =>
+        exception switch
+        {
+            RpcException or OperationCanceledException or IOException => null,
 
-        // The library throws this when a handler responds to a call that the client has cancelled.
-        InvalidOperationException when context.CancellationToken.IsCancellationRequested => new OperationCanceledException(),
-        _ => EtcdErrors.OfExpected(exception) ?? EtcdErrors.Of(internalErrors.Report(exception)),
-    };
+            // The library throws this when a handler responds to a call that the client has cancelled.
+            InvalidOperationException when context.CancellationToken.IsCancellationRequested =>
+                new OperationCanceledException(),
+            _ => EtcdErrors.OfExpected(exception) ?? EtcdErrors.Of(internalErrors.Report(exception)),
+        };
 
-    /// <summary>Counts each request on a stream as a use of its token. So a client that only renews a lease stays logged in, as with etcd.</summary>
-    private sealed class LoginExtendingReader<T>(IAsyncStreamReader<T> requests, Authenticator authenticator, string token) : IAsyncStreamReader<T>
+    /// <summary>
+    /// Counts each request on a stream as a use of its token. So a client that only renews a lease stays logged in, as
+    /// with etcd.
+    /// </summary>
+    private sealed class LoginExtendingReader<T>(
+        IAsyncStreamReader<T> requests,
+        Authenticator authenticator,
+        string token
+    ) : IAsyncStreamReader<T>
     {
         public T Current => requests.Current;
 
@@ -158,13 +256,19 @@ internal sealed class EtcdMethodMapper(
     }
 }
 
-/// <summary>A method of etcd's API. Conventions added to the method apply to all its endpoints. Each endpoint has the method as metadata.</summary>
+/// <summary>
+/// A method of etcd's API. Conventions added to the method apply to all its endpoints. Each endpoint has the method as
+/// metadata.
+/// </summary>
 /// <param name="AddStream">Adds a streaming method to the gRPC library; null for a unary one.</param>
 /// <param name="HandleUnary">Serves a unary method over gRPC; null for a streaming one.</param>
 internal sealed record EtcdMethod(
-    IMethod Method, string[] JsonPaths, ApiHandler HandleJson, Action<ServiceMethodProviderContext<EtcdMethodMapper>, IList<object>>? AddStream = null,
-    RequestDelegate? HandleUnary = null)
-    : IEndpointConventionBuilder
+    IMethod Method,
+    string[] JsonPaths,
+    ApiHandler HandleJson,
+    Action<ServiceMethodProviderContext<EtcdMethodMapper>, IList<object>>? AddStream = null,
+    RequestDelegate? HandleUnary = null
+) : IEndpointConventionBuilder
 {
     private readonly List<Action<EndpointBuilder>> _conventions = [];
 

@@ -6,25 +6,42 @@ using RaftStore.Services.Backup;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Serves <c>etcdctl snapshot save</c>. Both etcd and RaftStore can restore the file, which <see cref="EtcdSnapshotWriter"/> describes.</summary>
+/// <summary>
+/// Serves <c>etcdctl snapshot save</c>. Both etcd and RaftStore can restore the file, which
+/// <see cref="EtcdSnapshotWriter"/> describes.
+/// </summary>
 internal sealed partial class EtcdSnapshotService(
-    NodeService node, BackupService backups, Authorizer permissions, EtcdMaintenanceService maintenance, ILogger<EtcdSnapshotService> log)
+    NodeService node,
+    BackupService backups,
+    Authorizer permissions,
+    EtcdMaintenanceService maintenance,
+    ILogger<EtcdSnapshotService> log
+)
 {
     /// <summary>The maximum number of bytes in one response. gRPC clients accept 4 MiB by default.</summary>
     private const int BlobBytes = 512 << 10;
 
     /// <summary>Streams a snapshot of this node's state.</summary>
-    public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> responses)
+    public async Task SnapshotAsync(
+        EtcdCall call,
+        EmptyRequest request,
+        IServerStreamWriter<SnapshotResponse> responses
+    )
     {
         if (call.Service.Caller.IsAuthenticated)
         {
             await permissions.TryCatchUpAsync();
         }
 
-        if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(call, captured, responses)) is { } refused)
+        if (
+            await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(call, captured, responses)) is
+            { } refused
+        )
         {
             // Keep our own message: etcd's "too many requests" would not tell the operator what to do.
-            throw refused.Type == ProblemType.Overloaded ? new RpcException(new Status(StatusCode.ResourceExhausted, refused.Detail)) : EtcdErrors.Of(refused);
+            throw refused.Type == ProblemType.Overloaded
+                ? new RpcException(new Status(StatusCode.ResourceExhausted, refused.Detail))
+                : EtcdErrors.Of(refused);
         }
     }
 
@@ -49,7 +66,12 @@ internal sealed partial class EtcdSnapshotService(
                 ReadOnlyMemory<byte> blob = piece.Slice(sent, Math.Min(BlobBytes, piece.Length - sent));
                 permissions.Demand(call.Service);
                 using Deadline stalled = new(BackupService.StallTimeout, node.Host.Time, cutOff.Token);
-                SnapshotResponse response = new() { Header = node.HeaderAt(captured.View.Revision), Blob = blob, Version = maintenance.ClusterVersion };
+                SnapshotResponse response = new()
+                {
+                    Header = node.HeaderAt(captured.View.Revision),
+                    Blob = blob,
+                    Version = maintenance.ClusterVersion,
+                };
                 await responses.WriteAsync(response, stalled.Token);
             }
         }

@@ -6,7 +6,9 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
 internal sealed class EtcdTxnService(NodeService node, KvService store, MessageMemoryLimiter memory)
 {
-    /// <summary>The maximum overhead per comparison or operation, in bytes, when a transaction is encoded as a command.</summary>
+    /// <summary>
+    /// The maximum overhead per comparison or operation, in bytes, when a transaction is encoded as a command.
+    /// </summary>
     private const int PartOverheadBytes = 64;
 
     /// <summary>Executes a transaction.</summary>
@@ -16,32 +18,63 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         memory.HoldParts(call.Http, parts);
         KvTransaction transaction = ToTransaction(request);
         int uncountedBytes = parts * PartOverheadBytes;
-        ChangeOutcome outcome = await store.TransactAsync(call.Service with { Aborted = call.Cancelled }, transaction, IsSerializable(request), uncountedBytes);
-        return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,
-            async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = node.HeaderAt(outcome.Result.Revision) });
+        ChangeOutcome outcome = await store.TransactAsync(
+            call.Service with
+            {
+                Aborted = call.Cancelled,
+            },
+            transaction,
+            IsSerializable(request),
+            uncountedBytes
+        );
+        return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads, async () =>
+            await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with
+            {
+                Header = node.HeaderAt(outcome.Result.Revision),
+            }
+        );
     }
 
     /// <summary>The response to a delete, without its header.</summary>
-    public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(EtcdCall call, KvResult result, KvReader? reader, KvService store) => new()
-    {
-        Deleted = result.Deleted,
-        PrevKvs = result.Deferred is { } query ? (await DeferredKeyValueList.ReadAsync(call, reader!.Read(query), store.Responses)).Items : ItemsOf(result),
-    };
+    public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(
+        EtcdCall call,
+        KvResult result,
+        KvReader? reader,
+        KvService store
+    ) =>
+        new()
+        {
+            Deleted = result.Deleted,
+            PrevKvs = result.Deferred is { } query
+                ? (await DeferredKeyValueList.ReadAsync(call, reader!.Read(query), store.Responses)).Items
+                : ItemsOf(result),
+        };
 
-    private static List<KeyValue> ItemsOf(in KvResult result)
-        => result.Previous is { } one ? [one.ToMessage()] : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())];
+    private static List<KeyValue> ItemsOf(in KvResult result) =>
+        result.Previous is { } one
+            ? [one.ToMessage()]
+            : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())];
 
-    /// <summary>True if the transaction has operations, and all of them are serializable reads. A transaction with only comparisons is serializable in etcd,
-    /// but linearizable here.</summary>
+    /// <summary>
+    /// True if the transaction has operations, and all of them are serializable reads. A transaction with only
+    /// comparisons is serializable in etcd, but linearizable here.
+    /// </summary>
     private static bool IsSerializable(TxnRequest request)
     {
-        return (request.Success is [_, ..] || request.Failure is [_, ..]) && AreStaleReads(request.Success) && AreStaleReads(request.Failure);
+        return (request.Success is [_, ..] || request.Failure is [_, ..])
+            && AreStaleReads(request.Success)
+            && AreStaleReads(request.Failure);
 
-        static bool AreStaleReads(List<RequestOp>? branch) => branch?.TrueForAll(operation => operation.RequestRange is { Serializable: true }) != false;
+        static bool AreStaleReads(List<RequestOp>? branch) =>
+            branch?.TrueForAll(operation => operation.RequestRange is { Serializable: true }) != false;
     }
 
-    private static KvTransaction ToTransaction(TxnRequest request)
-        => new(request.Compare?.ConvertAll(ToCompare) ?? [], ToOperations(request.Success ?? []), ToOperations(request.Failure ?? []));
+    private static KvTransaction ToTransaction(TxnRequest request) =>
+        new(
+            request.Compare?.ConvertAll(ToCompare) ?? [],
+            ToOperations(request.Success ?? []),
+            ToOperations(request.Failure ?? [])
+        );
 
     private static KvCompare ToCompare(Compare compare)
     {
@@ -64,7 +97,13 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
             _ => throw EtcdErrors.Invalid("invalid compare result"),
         };
         return new KvCompare(
-            compare.Key, compare.RangeEnd.IsEmpty ? null : range, target, how, number, target == KvCompareTarget.Value ? compare.Value : default);
+            compare.Key,
+            compare.RangeEnd.IsEmpty ? null : range,
+            target,
+            how,
+            number,
+            target == KvCompareTarget.Value ? compare.Value : default
+        );
     }
 
     private static KvOperations ToOperations(List<RequestOp> requests)
@@ -101,7 +140,12 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         return operations;
     }
 
-    private async ValueTask<TxnResponse> ToResponseAsync(EtcdCall call, TxnRequest request, KvResult result, KvReader? reader)
+    private async ValueTask<TxnResponse> ToResponseAsync(
+        EtcdCall call,
+        TxnRequest request,
+        KvResult result,
+        KvReader? reader
+    )
     {
         bool succeeded = result.Status == KvStatus.Done;
         List<RequestOp> requests = (succeeded ? request.Success : request.Failure) ?? [];
@@ -117,21 +161,53 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
             // Operations that precede the transaction's first write report the revision from before the transaction.
             KvResult part = result.Parts[i];
             header = header.Revision == part.Revision ? header : new ResponseHeader { Revision = part.Revision };
-            responses.Add(requests[i] switch
-            {
-                { RequestRange: not null } when part.Deferred is { } query
-                    => new ResponseOp { ResponseRange = await EtcdKvService.ReadAsync(call, reader!.Read(query), store) with { Header = header } },
-                { RequestRange: not null }
-                    => new ResponseOp { ResponseRange = new() { Header = header, Kvs = ItemsOf(part), Count = part.Deleted, More = part.Version != 0 } },
+            responses.Add(
+                requests[i] switch
+                {
+                    { RequestRange: not null } when part.Deferred is { } query => new ResponseOp
+                    {
+                        ResponseRange = await EtcdKvService.ReadAsync(call, reader!.Read(query), store) with
+                        {
+                            Header = header,
+                        },
+                    },
+                    { RequestRange: not null } => new ResponseOp
+                    {
+                        ResponseRange = new()
+                        {
+                            Header = header,
+                            Kvs = ItemsOf(part),
+                            Count = part.Deleted,
+                            More = part.Version != 0,
+                        },
+                    },
 
-                // Consecutive puts that return no previous value share one response object, so the serializer computes the size only once.
-                { RequestPut: not null } when part.Previous is null && responses is [.., { ResponsePut: { PrevKv: null } put } same] && put.Header == header
-                    => same,
-                { RequestPut: not null } => new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() } },
-                { RequestTxn: { } nested }
-                    => new ResponseOp { ResponseTxn = await ToResponseAsync(call, nested, part, reader) with { Header = new ResponseHeader() } },
-                _ => new ResponseOp { ResponseDeleteRange = await ToDeleteResponseAsync(call, part, reader, store) with { Header = header } },
-            });
+                    // Consecutive puts that return no previous value share one response object, so the serializer
+                    // computes the size only once.
+                    { RequestPut: not null }
+                        when part.Previous is null
+                            && responses is [.., { ResponsePut: { PrevKv: null } put } same]
+                            && put.Header == header => same,
+                    { RequestPut: not null } => new ResponseOp
+                    {
+                        ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() },
+                    },
+                    { RequestTxn: { } nested } => new ResponseOp
+                    {
+                        ResponseTxn = await ToResponseAsync(call, nested, part, reader) with
+                        {
+                            Header = new ResponseHeader(),
+                        },
+                    },
+                    _ => new ResponseOp
+                    {
+                        ResponseDeleteRange = await ToDeleteResponseAsync(call, part, reader, store) with
+                        {
+                            Header = header,
+                        },
+                    },
+                }
+            );
         }
 
         return new TxnResponse { Succeeded = succeeded, Responses = responses };

@@ -9,7 +9,9 @@ internal static class EtcdTxnValidator
 {
     /// <summary>Checks a transaction.</summary>
     /// <returns>The number of comparisons and operations in the transaction, including nested ones.</returns>
-    /// <exception cref="Grpc.Core.RpcException">There are too many comparisons or operations, one is malformed, or two operations conflict.</exception>
+    /// <exception cref="Grpc.Core.RpcException">
+    /// There are too many comparisons or operations, one is malformed, or two operations conflict.
+    /// </exception>
     public static int Check(TxnRequest request)
     {
         int total = CheckParts(request, KvTransaction.MaxOperations);
@@ -24,8 +26,10 @@ internal static class EtcdTxnValidator
         return total;
     }
 
-    /// <summary>Quickly rules out conflicts in common cases. A branch cannot conflict if it is a single non-nested operation, or if it only reads keys and puts
-    /// distinct keys.</summary>
+    /// <summary>
+    /// Quickly rules out conflicts in common cases. A branch cannot conflict if it is a single non-nested operation, or
+    /// if it only reads keys and puts distinct keys.
+    /// </summary>
     private static bool MayConflict(List<RequestOp> branch)
     {
         if (branch is [] or [{ RequestTxn: null }])
@@ -34,15 +38,24 @@ internal static class EtcdTxnValidator
         }
 
         HashSet<ulong> hashes = new(branch.Count);
-        return !branch.TrueForAll(operation => operation.RequestPut is { } put
-            ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
+        return !branch.TrueForAll(operation =>
+            operation.RequestPut is { } put
+                ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span))
+                : operation.RequestRange is not null
+        );
     }
 
-    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. For a nested transaction, the maximum is reduced by the
-    /// length of the longest of those three lists in the parent.</param>
+    /// <param name="maxParts">
+    /// The maximum length of each of the compare, success and failure lists. For a nested transaction, the maximum is
+    /// reduced by the length of the longest of those three lists in the parent.
+    /// </param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
-        (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);
+        (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (
+            request.Compare ?? [],
+            request.Success ?? [],
+            request.Failure ?? []
+        );
         int left = maxParts - Math.Max(compares.Count, Math.Max(success.Count, failure.Count));
         if (left < 0)
         {
@@ -50,30 +63,50 @@ internal static class EtcdTxnValidator
         }
 
         // A list from the JSON gateway may contain null.
-        return compares.Exists(compare => compare is not { Key.IsEmpty: false }) ? throw EtcdErrors.EmptyKey()
-            : compares.Count + success.Concat(failure).Sum(operation => 1 + operation switch
-            {
-                not null when KindsOf(operation) > 1 => throw EtcdErrors.Invalid("an operation of a txn request has more than one kind"),
-                { RequestRange.Key.IsEmpty: true } or { RequestDeleteRange.Key.IsEmpty: true } => throw EtcdErrors.EmptyKey(),
-                { RequestPut: { } put } when EtcdKvService.CheckPut(put) is var _ => 0,
-                { RequestTxn: { } nested } => CheckParts(nested, left),
-                { RequestRange: not null } or { RequestDeleteRange: not null } => 0,
-                _ => throw EtcdErrors.KeyNotFound(),
-            });
+        return compares.Exists(compare => compare is not { Key.IsEmpty: false })
+            ? throw EtcdErrors.EmptyKey()
+            : compares.Count
+                + success
+                    .Concat(failure)
+                    .Sum(operation =>
+                        1
+                        + operation switch
+                        {
+                            not null when KindsOf(operation) > 1 => throw EtcdErrors.Invalid(
+                                "an operation of a txn request has more than one kind"
+                            ),
+                            { RequestRange.Key.IsEmpty: true } or { RequestDeleteRange.Key.IsEmpty: true } =>
+                                throw EtcdErrors.EmptyKey(),
+                            { RequestPut: { } put } when EtcdKvService.CheckPut(put) is var _ => 0,
+                            { RequestTxn: { } nested } => CheckParts(nested, left),
+                            { RequestRange: not null } or { RequestDeleteRange: not null } => 0,
+                            _ => throw EtcdErrors.KeyNotFound(),
+                        }
+                    );
     }
 
-    private static int KindsOf(RequestOp operation) => (operation.RequestRange is null ? 0 : 1) + (operation.RequestPut is null ? 0 : 1)
-        + (operation.RequestDeleteRange is null ? 0 : 1) + (operation.RequestTxn is null ? 0 : 1);
+    private static int KindsOf(RequestOp operation) =>
+        (operation.RequestRange is null ? 0 : 1)
+        + (operation.RequestPut is null ? 0 : 1)
+        + (operation.RequestDeleteRange is null ? 0 : 1)
+        + (operation.RequestTxn is null ? 0 : 1);
 
-    /// <summary>Checks that a branch does not put a key twice, or both put and delete a key. Like etcd, the check ignores open-ended range deletes. A nested
-    /// transaction is allowed to delete a key that an earlier nested transaction put.</summary>
+    /// <summary>
+    /// Checks that a branch does not put a key twice, or both put and delete a key. Like etcd, the check ignores
+    /// open-ended range deletes. A nested transaction is allowed to delete a key that an earlier nested transaction
+    /// put.
+    /// </summary>
     /// <returns>The keys that the branch may put, and the ranges that it may delete.</returns>
-    private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(List<RequestOp>? branch)
+    private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(
+        List<RequestOp>? branch
+    )
     {
         branch ??= [];
         SortedSet<ReadOnlyMemory<byte>> puts = new(KeyOrder.Instance);
         List<KeyRange> deletes = [];
-        AddPuts(branch.Where(operation => operation.RequestPut is not null).Select(operation => operation.RequestPut!.Key));
+        AddPuts(
+            branch.Where(operation => operation.RequestPut is not null).Select(operation => operation.RequestPut!.Key)
+        );
         foreach (TxnRequest nested in branch.Select(operation => operation.RequestTxn).OfType<TxnRequest>().Reverse())
         {
             var (success, failure) = (CheckConflicts(nested.Success), CheckConflicts(nested.Failure));
@@ -81,8 +114,14 @@ internal static class EtcdTxnValidator
             AddPuts(success.Puts.Concat(failure.Puts.Where(key => !success.Puts.Contains(key))));
         }
 
-        AddDeletes(branch.Select(operation => operation.RequestDeleteRange).OfType<DeleteRangeRequest>()
-            .Select(delete => delete.RangeEnd.IsEmpty ? KeyRange.Only(delete.Key) : KeyRange.Between(delete.Key, delete.RangeEnd)));
+        AddDeletes(
+            branch
+                .Select(operation => operation.RequestDeleteRange)
+                .OfType<DeleteRangeRequest>()
+                .Select(delete =>
+                    delete.RangeEnd.IsEmpty ? KeyRange.Only(delete.Key) : KeyRange.Between(delete.Key, delete.RangeEnd)
+                )
+        );
         return (puts, deletes);
 
         void AddPuts(IEnumerable<ReadOnlyMemory<byte>> keys)
@@ -93,8 +132,14 @@ internal static class EtcdTxnValidator
             }
         }
 
-        void AddDeletes(IEnumerable<KeyRange> ranges) => deletes.AddRange(ranges.Select(range =>
-            KeyOrder.Instance.Compare(range.Start, puts.Max) <= 0 && range.Contains(puts.GetViewBetween(range.Start, puts.Max).Min.Span)
-                ? throw EtcdErrors.DuplicateKey() : range));
+        void AddDeletes(IEnumerable<KeyRange> ranges) =>
+            deletes.AddRange(
+                ranges.Select(range =>
+                    KeyOrder.Instance.Compare(range.Start, puts.Max) <= 0
+                    && range.Contains(puts.GetViewBetween(range.Start, puts.Max).Min.Span)
+                        ? throw EtcdErrors.DuplicateKey()
+                        : range
+                )
+            );
     }
 }

@@ -8,10 +8,19 @@ namespace RaftStore.Server.Api.Etcd;
 internal sealed class EtcdWatchService(NodeService node, KvService store, WatchService watches)
 {
     /// <summary>Serves a stream of watches until the client ends it.</summary>
-    public async Task WatchAsync(EtcdCall call, IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses)
+    public async Task WatchAsync(
+        EtcdCall call,
+        IAsyncStreamReader<WatchRequest> requests,
+        IServerStreamWriter<WatchResponse> responses
+    )
     {
         // Only a gRPC call has the Http property.
-        WatchCall watchCall = new(call.Service, call.MemoryOwner ?? new object(), IsGrpc: call.Http is not null, call.Cancelled);
+        WatchCall watchCall = new(
+            call.Service,
+            call.MemoryOwner ?? new object(),
+            IsGrpc: call.Http is not null,
+            call.Cancelled
+        );
         await using WatchSession session = new(node.Host, store, watches, watchCall, responses);
         await session.RunAsync(requests);
     }

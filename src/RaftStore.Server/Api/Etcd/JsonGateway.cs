@@ -6,7 +6,13 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's gRPC gateway: the same methods as JSON over HTTP/1.1. Bodies may have any media type.</summary>
-internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterceptor interceptor, MessageMemoryLimiter memory, TimeProvider time)
+internal sealed class JsonGateway(
+    KvService store,
+    BodyReader bodies,
+    EtcdInterceptor interceptor,
+    MessageMemoryLimiter memory,
+    TimeProvider time
+)
 {
     private static readonly EndpointPolicy PublicLimit = new() { BodyLimit = MessageMemoryLimiter.CheckPublicAsync };
 
@@ -15,7 +21,10 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
 
     /// <summary>Serves a unary method.</summary>
     public async ValueTask<Problem?> CallAsync<TRequest, TResponse>(
-        HttpContext context, ApiRequest request, Func<EtcdCall, TRequest, Task<TResponse>> handler)
+        HttpContext context,
+        ApiRequest request,
+        Func<EtcdCall, TRequest, Task<TResponse>> handler
+    )
         where TRequest : class, new()
     {
         (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, maxCount: 1);
@@ -28,7 +37,9 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         {
             interceptor.Check(context, request, requests[0]);
             TResponse message = default!;
-            await RunWithTimeoutAsync(context, async end => message = await handler(new EtcdCall(request.Call, end) { Http = context }, requests[0]));
+            await RunWithTimeoutAsync(context, async end =>
+                message = await handler(new EtcdCall(request.Call, end) { Http = context }, requests[0])
+            );
             if (await memory.HoldAsync(context, message, isJson: true))
             {
                 context.Response.ContentType = MediaTypes.Json;
@@ -55,7 +66,10 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
 
     /// <summary>Serves a streaming method, with a line of JSON for each message.</summary>
     public async ValueTask<Problem?> StreamAsync<TRequest, TResponse>(
-        HttpContext context, ApiRequest request, Func<EtcdCall, List<TRequest>, IServerStreamWriter<TResponse>, Task> handler)
+        HttpContext context,
+        ApiRequest request,
+        Func<EtcdCall, List<TRequest>, IServerStreamWriter<TResponse>, Task> handler
+    )
         where TRequest : class, new()
     {
         (List<TRequest>? requests, Problem? unread) = await ReadAsync<TRequest>(context, request, int.MaxValue);
@@ -68,8 +82,11 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         {
             memory.HoldParts(context, requests.Count);
             context.Response.BeginStream(MediaTypes.Json);
-            await RunWithTimeoutAsync(context, end => interceptor.RunStreamAsync(
-                context, new EtcdCall(request.Call, end), call => handler(call, requests, new LineWriter<TResponse>(context.Response))));
+            await RunWithTimeoutAsync(context, end =>
+                interceptor.RunStreamAsync(context, new EtcdCall(request.Call, end), call =>
+                    handler(call, requests, new LineWriter<TResponse>(context.Response))
+                )
+            );
         }
         catch (RpcException refused)
         {
@@ -79,15 +96,22 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         return null;
     }
 
-    /// <summary>Runs a call that is cancelled when the client disconnects, or after the time in the header <c>Grpc-Timeout</c>.</summary>
+    /// <summary>
+    /// Runs a call that is cancelled when the client disconnects, or after the time in the header <c>Grpc-Timeout</c>.
+    /// </summary>
     private async Task RunWithTimeoutAsync(HttpContext context, Func<CancellationToken, Task> call)
     {
-        using Deadline end = new(TimeSpan.FromMilliseconds(EtcdCall.TimeoutMsOf(context.Request)), time, context.RequestAborted);
+        using Deadline end = new(
+            TimeSpan.FromMilliseconds(EtcdCall.TimeoutMsOf(context.Request)),
+            time,
+            context.RequestAborted
+        );
         try
         {
             await call(end.Token);
         }
-        catch (OperationCanceledException) when (end.IsCancellationRequested && !context.RequestAborted.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (end.IsCancellationRequested && !context.RequestAborted.IsCancellationRequested)
         {
             throw EtcdErrors.DeadlineExceeded();
         }
@@ -100,22 +124,35 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         return body.WrittenMemory;
     }
 
-    /// <summary>Writes a response only as fast as the client reads. A list that may be long (a transaction's results, or a <see cref="DeferredKeyValueList"/>)
-    /// is written as the last JSON field.</summary>
+    /// <summary>
+    /// Writes a response only as fast as the client reads. A list that may be long (a transaction's results, or a
+    /// <see cref="DeferredKeyValueList"/>) is written as the last JSON field.
+    /// </summary>
     private static async Task WriteLongAsync<T>(HttpResponse http, T response)
     {
         if (response is TxnResponse { Responses: [_, ..] operations } transaction)
         {
-            await WriteListAsync(http, Encode(transaction with { Responses = null }), "responses", operations.ToAsyncEnumerable(),
-                operation => WriteAsync(http, operation));
+            await WriteListAsync(
+                http,
+                Encode(transaction with { Responses = null }),
+                "responses",
+                operations.ToAsyncEnumerable(),
+                operation => WriteAsync(http, operation)
+            );
         }
         else if (DeferredKeyValueList.In(response).FirstOrDefault() is { } deferred)
         {
-            await WriteListAsync(http, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.ItemsAsync(http.HttpContext), item =>
-            {
-                EtcdJson.Write(http.BodyWriter, item);
-                return Task.CompletedTask;
-            });
+            await WriteListAsync(
+                http,
+                Encode(response),
+                response is RangeResponse ? "kvs" : "prev_kvs",
+                deferred.ItemsAsync(http.HttpContext),
+                item =>
+                {
+                    EtcdJson.Write(http.BodyWriter, item);
+                    return Task.CompletedTask;
+                }
+            );
         }
         else
         {
@@ -125,13 +162,15 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
 
     private static async Task WriteAsync(HttpResponse http, ResponseOp operation)
     {
-        await (operation switch
-        {
-            { ResponseRange: { } range } => WriteFieldAsync("response_range", range),
-            { ResponsePut: { } put } => WriteFieldAsync("response_put", put),
-            { ResponseDeleteRange: { } delete } => WriteFieldAsync("response_delete_range", delete),
-            _ => WriteFieldAsync("response_txn", operation.ResponseTxn),
-        });
+        await (
+            operation switch
+            {
+                { ResponseRange: { } range } => WriteFieldAsync("response_range", range),
+                { ResponsePut: { } put } => WriteFieldAsync("response_put", put),
+                { ResponseDeleteRange: { } delete } => WriteFieldAsync("response_delete_range", delete),
+                _ => WriteFieldAsync("response_txn", operation.ResponseTxn),
+            }
+        );
         http.BodyWriter.Write("}"u8);
 
         Task WriteFieldAsync<T>(string name, T value)
@@ -141,9 +180,17 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
     }
 
-    /// <param name="head">The rest of the response, serialized as a JSON object with at least one field. The list is added to the JSON object as its last
-    /// field.</param>
-    private static async Task WriteListAsync<T>(HttpResponse http, ReadOnlyMemory<byte> head, string name, IAsyncEnumerable<T> elements, Func<T, Task> write)
+    /// <param name="head">
+    /// The rest of the response, serialized as a JSON object with at least one field. The list is added to the JSON
+    /// object as its last field.
+    /// </param>
+    private static async Task WriteListAsync<T>(
+        HttpResponse http,
+        ReadOnlyMemory<byte> head,
+        string name,
+        IAsyncEnumerable<T> elements,
+        Func<T, Task> write
+    )
     {
         http.BodyWriter.Write(head.Span[..^1]);
         Encoding.UTF8.GetBytes($",\"{name}\":[", http.BodyWriter);
@@ -161,30 +208,50 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     }
 
     /// <summary>Reads the body. An empty body is a request without fields.</summary>
-    /// <returns>The messages (at least one), or an error. If this method has already written an error response, it returns neither messages nor an
-    /// error.</returns>
-    private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
+    /// <returns>
+    /// The messages (at least one), or an error. If this method has already written an error response, it returns
+    /// neither messages nor an error.
+    /// </returns>
+    private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(
+        HttpContext context,
+        ApiRequest request,
+        int maxCount
+    )
         where T : new()
     {
         using BodyBuffer body = new();
-        if ((await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) ?? memory.CheckDecoding(body.Bytes.Span)
-            ?? await request.WaitToParseAsync(body.Bytes.Length)) is { } refused)
+        if (
+            (
+                await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body)
+                ?? memory.CheckDecoding(body.Bytes.Span)
+                ?? await request.WaitToParseAsync(body.Bytes.Length)
+            ) is
+            { } refused
+        )
         {
             return (null, refused);
         }
 
         try
         {
-            return (body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span, maxCount), null);
+            return (
+                body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span, maxCount),
+                null
+            );
         }
         catch (JsonException malformed)
         {
-            EtcdErrorFormat.WriteJson(context.Response, new Status(StatusCode.InvalidArgument, $"the body is not such a request: {malformed.Message}"));
+            EtcdErrorFormat.WriteJson(
+                context.Response,
+                new Status(StatusCode.InvalidArgument, $"the body is not such a request: {malformed.Message}")
+            );
             return (null, null);
         }
     }
 
-    /// <summary>Sends each message as one HTTP chunk, because OpenStack's client expects one whole message per chunk.</summary>
+    /// <summary>
+    /// Sends each message as one HTTP chunk, because OpenStack's client expects one whole message per chunk.
+    /// </summary>
     private sealed class LineWriter<T>(HttpResponse response) : IServerStreamWriter<T>
     {
         /// <inheritdoc/>

@@ -8,8 +8,10 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Charges the <see cref="MemoryBudget"/> for the memory that clients can hold: long requests that are still arriving, requests that grow when they
-/// are decoded, and long responses that the client has not read yet.</summary>
+/// <summary>
+/// Charges the <see cref="MemoryBudget"/> for the memory that clients can hold: long requests that are still arriving,
+/// requests that grow when they are decoded, and long responses that the client has not read yet.
+/// </summary>
 internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider time)
 {
     /// <inheritdoc cref="MemoryBudget.FreeBytes"/>
@@ -18,11 +20,15 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <summary>gRPC clients accept only messages below 2 GiB.</summary>
     private const long MaxResponseBytes = int.MaxValue - (32 << 20);
 
-    /// <summary>An item is up to this many times larger in JSON than in protobuf, because of base64 and field names.</summary>
+    /// <summary>
+    /// An item is up to this many times larger in JSON than in protobuf, because of base64 and field names.
+    /// </summary>
     private const int JsonFactor = 2;
 
-    /// <summary>The bytes allocated for one comparison or operation, from decoding to the response. On the wire, a comparison or operation can be as short as
-    /// two bytes.</summary>
+    /// <summary>
+    /// The bytes allocated for one comparison or operation, from decoding to the response. On the wire, a comparison or
+    /// operation can be as short as two bytes.
+    /// </summary>
     private const int PartBytes = 512;
 
     /// <summary>A list of numbers or short strings is up to this many times larger after decoding.</summary>
@@ -33,15 +39,22 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
     private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
 
-    private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {MaxPublicBytes} bytes.");
+    private static readonly Problem TooLongForPublic = new(
+        ProblemType.ValueTooLarge,
+        $"This request may have at most {MaxPublicBytes} bytes."
+    );
 
-    private static readonly Problem TooManyParts = new(ProblemType.ValueTooLarge,
-        "The request has too many parts for this node's memory budget (--max-memory). Split it.");
+    private static readonly Problem TooManyParts = new(
+        ProblemType.ValueTooLarge,
+        "The request has too many parts for this node's memory budget (--max-memory). Split it."
+    );
 
     private readonly AsyncLocal<MeteredRequestBody> _currentBody = new();
 
-    /// <summary>The body of the current stream, from <see cref="LimitRequest"/>. The gRPC library passes no context to decompressors and
-    /// deserializers.</summary>
+    /// <summary>
+    /// The body of the current stream, from <see cref="LimitRequest"/>. The gRPC library passes no context to
+    /// decompressors and deserializers.
+    /// </summary>
     public MeteredRequestBody CurrentBody => _currentBody.Value!;
 
     /// <summary>The length in a gRPC message's prefix, which must have arrived.</summary>
@@ -53,14 +66,18 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     }
 
     /// <summary>Checks the length of a request that needs no authentication.</summary>
-    public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > MaxPublicBytes ? TooLongForPublic : null);
+    public static ValueTask<Problem?> CheckPublicAsync(long bytes) =>
+        new(bytes > MaxPublicBytes ? TooLongForPublic : null);
 
     /// <summary>The memory needed to send items in chunks, in bytes.</summary>
-    public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemoryLimiter.ChunkBytes);
+    public static long BytesForChunks(int longestItemBytes) =>
+        (2L * longestItemBytes) + (4 * ResponseMemoryLimiter.ChunkBytes);
 
     /// <summary>Counts the bytes of a gRPC request against the memory budget as they arrive.</summary>
-    /// <param name="isPublic">True if the request may be unauthenticated. Unauthenticated requests must be short and arrive quickly, so that they
-    /// cannot exhaust the memory budget.</param>
+    /// <param name="isPublic">
+    /// True if the request may be unauthenticated. Unauthenticated requests must be short and arrive quickly, so that
+    /// they cannot exhaust the memory budget.
+    /// </param>
     public MeteredRequestBody Meter(HttpContext context, bool isPublic)
     {
         // gRPC has its own size limit for each message.
@@ -80,11 +97,19 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         _currentBody.Value = body;
     }
 
-    /// <summary>Wraps a streaming method, so that the gRPC library calls <see cref="HoldDecoding"/> for each request.</summary>
+    /// <summary>
+    /// Wraps a streaming method, so that the gRPC library calls <see cref="HoldDecoding"/> for each request.
+    /// </summary>
     public Method<TRequest, TResponse> LimitDecoding<TRequest, TResponse>(Method<TRequest, TResponse> method)
     {
         Marshaller<TRequest> inner = method.RequestMarshaller;
-        return new(method.Type, method.ServiceName, method.Name, new(inner.ContextualSerializer, Read), method.ResponseMarshaller);
+        return new(
+            method.Type,
+            method.ServiceName,
+            method.Name,
+            new(inner.ContextualSerializer, Read),
+            method.ResponseMarshaller
+        );
 
         TRequest Read(DeserializationContext message)
         {
@@ -98,7 +123,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     public void HoldDecoding<TRequest>(in ReadOnlySequence<byte> message, MeteredRequestBody body)
     {
         Type type = typeof(TRequest);
-        bool hasLists = type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
+        bool hasLists =
+            type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
         long partBytes = type == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message) * PartBytes : 0;
         long listBytes = hasLists ? message.Length * ListFactor : 0;
         if (message.Length + partBytes + listBytes > budget.Requests.MaxPermitBytes)
@@ -109,18 +135,28 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         body.Hold(message.Length + partBytes);
     }
 
-    /// <summary>Rejects a JSON request whose decoded objects would exceed the memory budget, as <see cref="HoldDecoding"/> does for gRPC. Counting opening
-    /// braces counts the objects, because keys and values are in base64 and contain no braces.</summary>
+    /// <summary>
+    /// Rejects a JSON request whose decoded objects would exceed the memory budget, as <see cref="HoldDecoding"/> does
+    /// for gRPC. Counting opening braces counts the objects, because keys and values are in base64 and contain no
+    /// braces.
+    /// </summary>
     /// <returns>Null, or the error to respond with.</returns>
-    public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
+    public Problem? CheckDecoding(ReadOnlySpan<byte> json) =>
+        (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
 
-    /// <summary>Holds the memory for the parts of a JSON request until it ends. A gRPC call is charged before it is decoded.</summary>
+    /// <summary>
+    /// Holds the memory for the parts of a JSON request until it ends. A gRPC call is charged before it is decoded.
+    /// </summary>
     /// <param name="parts">The number of a transaction's comparisons and operations, or of a stream's messages.</param>
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
     public void HoldParts(HttpContext? context, int parts)
     {
-        if ((long)parts * PartBytes is > FreeBytes and long bytes && context is not null && context.Features.Get<ApiRequest>() is not { Policy.IsGrpc: true }
-            && !new RequestMemory(budget.Requests, context).TryHold(bytes))
+        if (
+            (long)parts * PartBytes is > FreeBytes and long bytes
+            && context is not null
+            && context.Features.Get<ApiRequest>() is not { Policy.IsGrpc: true }
+            && !new RequestMemory(budget.Requests, context).TryHold(bytes)
+        )
         {
             throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
         }
@@ -140,10 +176,18 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             return false;
         }
 
-        long bytes = (3 * heldBytes) + deferred.Select(items => Math.Min(2 * items.EncodedBytes, BytesForChunks(items.LongestBytes))).Append(0).Max();
+        long bytes =
+            (3 * heldBytes)
+            + deferred
+                .Select(items => Math.Min(2 * items.EncodedBytes, BytesForChunks(items.LongestBytes)))
+                .Append(0)
+                .Max();
         bytes *= isJson ? JsonFactor : 1;
-        Problem? refused = !isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes ? new Problem(ProblemType.RangeTooLarge, "")
-            : heldBytes > ResponseMemoryLimiter.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
+        Problem? refused =
+            !isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes
+                ? new Problem(ProblemType.RangeTooLarge, "")
+            : heldBytes > ResponseMemoryLimiter.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes)
+            : await budget.Responses.HoldAsync(context, bytes);
         if (refused is not null)
         {
             throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);
@@ -152,23 +196,36 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         return true;
     }
 
-    /// <summary>True if the call changed the store. If an error occurs after a write, the error message must say that the write was still applied.</summary>
-    private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
-        || (response is TxnResponse { Responses: { } parts }
-            && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
+    /// <summary>
+    /// True if the call changed the store. If an error occurs after a write, the error message must say that the write
+    /// was still applied.
+    /// </summary>
+    private static bool HasWritten(object? response) =>
+        response is DeleteRangeResponse or PutResponse
+        || (
+            response is TxnResponse { Responses: { } parts }
+            && parts.Exists(part =>
+                part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)
+            )
+        );
 
-    private static long SizeOf<T>(T response) => response switch
-    {
-        RangeResponse { Kvs: { } items } => SizeOf(items),
-        DeleteRangeResponse { PrevKvs: { } items } => SizeOf(items),
-        PutResponse { PrevKv: { } item } => item.Key.Length + item.Value.Length,
-        LeaderResponse { Kv: { } item } => item.Key.Length + item.Value.Length,
-        TxnResponse { Responses: { } parts } => parts.Sum(
-            part => SizeOf(part.ResponseRange) + SizeOf(part.ResponseDeleteRange) + SizeOf(part.ResponsePut) + SizeOf(part.ResponseTxn)),
-        LeaseTimeToLiveResponse { Keys: { } keys } => keys.Sum(key => (long)key.Length + sizeof(long)),
-        LeaseLeasesResponse { Leases: { } leases } => (long)leases.Count * sizeof(long),
-        _ => 0,
-    };
+    private static long SizeOf<T>(T response) =>
+        response switch
+        {
+            RangeResponse { Kvs: { } items } => SizeOf(items),
+            DeleteRangeResponse { PrevKvs: { } items } => SizeOf(items),
+            PutResponse { PrevKv: { } item } => item.Key.Length + item.Value.Length,
+            LeaderResponse { Kv: { } item } => item.Key.Length + item.Value.Length,
+            TxnResponse { Responses: { } parts } => parts.Sum(part =>
+                SizeOf(part.ResponseRange)
+                + SizeOf(part.ResponseDeleteRange)
+                + SizeOf(part.ResponsePut)
+                + SizeOf(part.ResponseTxn)
+            ),
+            LeaseTimeToLiveResponse { Keys: { } keys } => keys.Sum(key => (long)key.Length + sizeof(long)),
+            LeaseLeasesResponse { Leases: { } leases } => (long)leases.Count * sizeof(long),
+            _ => 0,
+        };
 
     private static long SizeOf(List<KeyValue> items)
     {
@@ -182,9 +239,15 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     }
 
     /// <summary>A request body that charges its buffered bytes to the budget.</summary>
-    /// <param name="publicDeadline">The deadline for receiving the body if the caller may be unauthenticated; otherwise null.</param>
-    internal sealed class MeteredRequestBody(MemoryLimiter requests, HttpContext context, PipeReader body, CancellationTokenSource? publicDeadline)
-        : PipeReader, IRequestBodyPipeFeature, IDisposable
+    /// <param name="publicDeadline">
+    /// The deadline for receiving the body if the caller may be unauthenticated; otherwise null.
+    /// </param>
+    internal sealed class MeteredRequestBody(
+        MemoryLimiter requests,
+        HttpContext context,
+        PipeReader body,
+        CancellationTokenSource? publicDeadline
+    ) : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
         private RequestMemory? _memory;
         private long _bufferedBytes;
@@ -193,14 +256,20 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
         public PipeReader Reader => this;
 
-        /// <summary>True to end the body without an error when its client leaves. That is how every watch ends, and an exception would be thrown again by each
-        /// of a dozen callers, which costs more than the rest of the connection's end.</summary>
+        /// <summary>
+        /// True to end the body without an error when its client leaves. That is how every watch ends, and an exception
+        /// would be thrown again by each of a dozen callers, which costs more than the rest of the connection's end.
+        /// </summary>
         public bool EndsWhenAborted { get; set; }
 
         [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
         {
-            if (_memory is not null && !_isInMessage && context.Features.Get<ApiRequest>() is { Policy.IsLongRunning: true })
+            if (
+                _memory is not null
+                && !_isInMessage
+                && context.Features.Get<ApiRequest>() is { Policy.IsLongRunning: true }
+            )
             {
                 // A stream may be silent between its messages, so it must not hold memory then.
                 _memory.Release();
@@ -211,14 +280,20 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             try
             {
                 CancellationToken end = publicDeadline?.Token ?? _memory?.Aborted ?? CancellationToken.None;
-                using CancellationTokenSource? either = end.CanBeCanceled ? CancellationTokenSource.CreateLinkedTokenSource(end, cancellationToken) : null;
+                using CancellationTokenSource? either = end.CanBeCanceled
+                    ? CancellationTokenSource.CreateLinkedTokenSource(end, cancellationToken)
+                    : null;
                 read = await body.ReadAsync(either?.Token ?? cancellationToken);
             }
             catch (OperationCanceledException) when (_memory?.AbortReason is { } reason)
             {
                 throw EtcdErrors.TooManyRequests(reason);
             }
-            catch (Exception left) when (EndsWhenAborted && left is IOException or OperationCanceledException && context.RequestAborted.IsCancellationRequested)
+            catch (Exception left)
+                when (EndsWhenAborted
+                    && left is IOException or OperationCanceledException
+                    && context.RequestAborted.IsCancellationRequested
+                )
             {
                 _isAborted = true;
                 read = new ReadResult(ReadOnlySequence<byte>.Empty, isCanceled: false, isCompleted: true);
@@ -228,8 +303,11 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 _memory?.WaitsForClient = false;
             }
 
-            if (read.Buffer.Length > FreeBytes && publicDeadline is null
-                && !await (_memory ??= new(requests, context)).HoldAsync(AnnouncedBytes(read.Buffer)))
+            if (
+                read.Buffer.Length > FreeBytes
+                && publicDeadline is null
+                && !await (_memory ??= new(requests, context)).HoldAsync(AnnouncedBytes(read.Buffer))
+            )
             {
                 throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
             }
@@ -264,7 +342,9 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         public void Dispose() => publicDeadline?.Dispose();
 
         /// <summary>Raises the request's memory to the given number of bytes.</summary>
-        /// <exception cref="RpcException">That does not fit into the memory budget now, or is too much for an unauthenticated caller.</exception>
+        /// <exception cref="RpcException">
+        /// That does not fit into the memory budget now, or is too much for an unauthenticated caller.
+        /// </exception>
         public void Hold(long bytes)
         {
             if (bytes > MaxPublicBytes && publicDeadline is not null)
@@ -278,13 +358,17 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             }
         }
 
-        /// <summary>The length of the first message with its header. With this much memory, it is not refused halfway.</summary>
+        /// <summary>
+        /// The length of the first message with its header. With this much memory, it is not refused halfway.
+        /// </summary>
         private static long AnnouncedBytes(in ReadOnlySequence<byte> buffer)
         {
             long messageBytes = LengthOfFirstMessage(buffer);
 
             // The reader refuses a message that is far too long, with a better error.
-            return messageBytes > 2L * Kv.HardLimits.MaxValueBytes ? buffer.Length : Math.Max(buffer.Length, ChunkedGrpcResponse.PrefixBytes + messageBytes);
+            return messageBytes > 2L * Kv.HardLimits.MaxValueBytes
+                ? buffer.Length
+                : Math.Max(buffer.Length, ChunkedGrpcResponse.PrefixBytes + messageBytes);
         }
 
         private void Note(in ReadResult read)

@@ -6,21 +6,34 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Serves a gRPC call with one request and one response, as gRPC's document PROTOCOL-HTTP2 describes it (ADR 58). Thread-safe.</summary>
+/// <summary>
+/// Serves a gRPC call with one request and one response, as gRPC's document PROTOCOL-HTTP2 describes it (ADR 58).
+/// Thread-safe.
+/// </summary>
 internal sealed class UnaryGrpcHandler(
-    EtcdInterceptor interceptor, MessageMemoryLimiter memory, BoundedGzip gzip, InternalErrorReporter internalErrors, TimeProvider time)
+    EtcdInterceptor interceptor,
+    MessageMemoryLimiter memory,
+    BoundedGzip gzip,
+    InternalErrorReporter internalErrors,
+    TimeProvider time
+)
 {
     private const int PrefixBytes = ChunkedGrpcResponse.PrefixBytes;
 
-    private static readonly Problem NotGrpc = new(ProblemType.UnsupportedMediaType,
-        $"This path needs HTTP/2 and the content type {EtcdErrorFormat.GrpcMediaType}. The same calls in JSON are below /v3/.");
+    private static readonly Problem NotGrpc = new(
+        ProblemType.UnsupportedMediaType,
+        $"This path needs HTTP/2 and the content type {EtcdErrorFormat.GrpcMediaType}. The same calls in JSON are below /v3/."
+    );
 
     /// <summary>A message's length comes first, so a short response is encoded here before it is written.</summary>
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _encoded;
 
     /// <summary>Reads the request, calls the method, and writes its response or its error.</summary>
-    public async Task HandleAsync<TRequest, TResponse>(HttpContext context, Func<EtcdCall, TRequest, Task<TResponse>> method)
+    public async Task HandleAsync<TRequest, TResponse>(
+        HttpContext context,
+        Func<EtcdCall, TRequest, Task<TResponse>> method
+    )
         where TRequest : class, new()
         where TResponse : class, new()
     {
@@ -78,7 +91,8 @@ internal sealed class UnaryGrpcHandler(
     private static bool IsGrpc(HttpRequest request)
     {
         ReadOnlySpan<char> type = request.ContentType;
-        return HttpProtocol.IsHttp2(request.Protocol) && type.StartsWith(EtcdErrorFormat.GrpcMediaType, StringComparison.OrdinalIgnoreCase)
+        return HttpProtocol.IsHttp2(request.Protocol)
+            && type.StartsWith(EtcdErrorFormat.GrpcMediaType, StringComparison.OrdinalIgnoreCase)
             && type[EtcdErrorFormat.GrpcMediaType.Length..] is [] or ['+' or ';', ..];
     }
 
@@ -97,7 +111,10 @@ internal sealed class UnaryGrpcHandler(
         return deadline;
     }
 
-    /// <summary>Checks the part of a request that has arrived, so that nothing is buffered beyond one message of an allowed length.</summary>
+    /// <summary>
+    /// Checks the part of a request that has arrived, so that nothing is buffered beyond one message of an allowed
+    /// length.
+    /// </summary>
     private static void CheckLength(in ReadResult read)
     {
         long wantedBytes = PrefixBytes;
@@ -108,7 +125,12 @@ internal sealed class UnaryGrpcHandler(
 
         if (wantedBytes > PrefixBytes + EtcdEndpoints.MaxMessageBytes)
         {
-            throw new RpcException(new Status(StatusCode.ResourceExhausted, $"the message is longer than {EtcdEndpoints.MaxMessageBytes} bytes"));
+            throw new RpcException(
+                new Status(
+                    StatusCode.ResourceExhausted,
+                    $"the message is longer than {EtcdEndpoints.MaxMessageBytes} bytes"
+                )
+            );
         }
 
         if (read.Buffer.Length > wantedBytes || (read.IsCompleted && read.Buffer.Length < wantedBytes))
@@ -157,7 +179,11 @@ internal sealed class UnaryGrpcHandler(
     }
 
     /// <summary>Removes a message's prefix, and decompresses the rest if the prefix says so.</summary>
-    private ReadOnlySequence<byte> Unframe(in ReadOnlySequence<byte> frame, HttpContext context, MessageMemoryLimiter.MeteredRequestBody body)
+    private ReadOnlySequence<byte> Unframe(
+        in ReadOnlySequence<byte> frame,
+        HttpContext context,
+        MessageMemoryLimiter.MeteredRequestBody body
+    )
     {
         new SequenceReader<byte>(frame).TryPeek(out byte compressedFlag);
         ReadOnlySequence<byte> payload = frame.Slice(PrefixBytes);
@@ -169,23 +195,28 @@ internal sealed class UnaryGrpcHandler(
         string encoding = context.Request.Headers.GrpcEncoding.ToString();
         if (compressedFlag != 1 || encoding is "" or "identity")
         {
-            throw new RpcException(new Status(StatusCode.Internal, "the message's compression flag does not match its grpc-encoding"));
+            throw new RpcException(
+                new Status(StatusCode.Internal, "the message's compression flag does not match its grpc-encoding")
+            );
         }
 
         if (encoding != gzip.EncodingName)
         {
             context.Response.Headers.GrpcAcceptEncoding = $"identity,{gzip.EncodingName}";
-            throw new RpcException(new Status(StatusCode.Unimplemented, $"the only supported grpc-encoding is {gzip.EncodingName}"));
+            throw new RpcException(
+                new Status(StatusCode.Unimplemented, $"the only supported grpc-encoding is {gzip.EncodingName}")
+            );
         }
 
         return new ReadOnlySequence<byte>(gzip.Decompress(payload.ToArray(), body));
     }
 
     /// <summary>Converts an exception, and logs it if it is unexpected.</summary>
-    private RpcException ErrorOf(Exception failure, bool isLate) => failure switch
-    {
-        OperationCanceledException when isLate => EtcdErrors.DeadlineExceeded(),
-        OperationCanceledException or IOException => new RpcException(Status.DefaultCancelled),
-        _ => EtcdErrors.OfExpected(failure) ?? EtcdErrors.Of(internalErrors.Report(failure)),
-    };
+    private RpcException ErrorOf(Exception failure, bool isLate) =>
+        failure switch
+        {
+            OperationCanceledException when isLate => EtcdErrors.DeadlineExceeded(),
+            OperationCanceledException or IOException => new RpcException(Status.DefaultCancelled),
+            _ => EtcdErrors.OfExpected(failure) ?? EtcdErrors.Of(internalErrors.Report(failure)),
+        };
 }

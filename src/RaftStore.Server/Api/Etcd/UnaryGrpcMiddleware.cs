@@ -4,8 +4,11 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Takes a unary gRPC call past routing and the other middleware, straight to its <see cref="RequestScope"/> and its handler (ADR 58). A call that may
-/// wait for long, such as that for a lock, stays in the pipeline, which limits their number.</summary>
+/// <summary>
+/// Takes a unary gRPC call past routing and the other middleware, straight to its <see cref="RequestScope"/> and its
+/// handler (ADR 58). A call that may wait for long, such as that for a lock, stays in the pipeline, which limits their
+/// number.
+/// </summary>
 internal sealed class UnaryGrpcMiddleware
 {
     private readonly RequestDelegate _next;
@@ -20,8 +23,10 @@ internal sealed class UnaryGrpcMiddleware
         Dictionary<string, Route> routes = [];
         foreach (Endpoint endpoint in endpoints.Endpoints)
         {
-            if (endpoint.Metadata.GetMetadata<EndpointPolicy>() is { IsGrpc: true, IsLongRunning: false } policy
-                && endpoint.Metadata.GetMetadata<EtcdMethod>() is { HandleUnary: not null, Method.FullName: var path })
+            if (
+                endpoint.Metadata.GetMetadata<EndpointPolicy>() is { IsGrpc: true, IsLongRunning: false } policy
+                && endpoint.Metadata.GetMetadata<EtcdMethod>() is { HandleUnary: not null, Method.FullName: var path }
+            )
             {
                 routes.Add(path, new Route(endpoint, RequestTarget.Parse(path), policy));
             }
@@ -35,7 +40,11 @@ internal sealed class UnaryGrpcMiddleware
     {
         // The port of the metrics has no HTTP/2, so its requests never get past this check.
         IHttpRequestFeature head = context.Features.GetRequiredFeature<IHttpRequestFeature>();
-        if (!HttpProtocol.IsHttp2(head.Protocol) || head.Method != HttpMethods.Post || !_routes.TryGetValue(head.RawTarget, out Route? route))
+        if (
+            !HttpProtocol.IsHttp2(head.Protocol)
+            || head.Method != HttpMethods.Post
+            || !_routes.TryGetValue(head.RawTarget, out Route? route)
+        )
         {
             return _next(context);
         }

@@ -10,9 +10,9 @@ internal sealed class BackupsEndpoint(CommonHeaders common, BackupScheduler? bac
 {
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "backups", RequiredPermission.Metrics).RequireNodeState(RequiredNodeState.Bootstrapped);
-        routes.MapGetAndHead("/v1/backups", GetAsync)
-            .Describe<BackupStatus>("Show the automatic backups");
+        RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "backups", RequiredPermission.Metrics)
+            .RequireNodeState(RequiredNodeState.Bootstrapped);
+        routes.MapGetAndHead("/v1/backups", GetAsync).Describe<BackupStatus>("Show the automatic backups");
     }
 
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) =>

@@ -16,8 +16,14 @@ namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
 internal sealed class ClusterEndpoints(
-    NodeService host, ServerSettings settings, CommonHeaders common, MemoryUsageService memoryUse, ClientConnections connections,
-    FairQueuing fairness, HealthService health)
+    NodeService host,
+    ServerSettings settings,
+    CommonHeaders common,
+    MemoryUsageService memoryUse,
+    ClientConnections connections,
+    FairQueuing fairness,
+    HealthService health
+)
 {
     /// <summary>The maximum number of clients listed in the <c>queued</c> field of the status response.</summary>
     private const int MaxQueuedClients = 5;
@@ -26,32 +32,59 @@ internal sealed class ClusterEndpoints(
 
     public void Map(IEndpointRouteBuilder app)
     {
-        // Callers with the Members permission can read the status without a rate limit, because changing the members requires listing them first.
+        // Callers with the Members permission can read the status without a rate limit, because changing the members
+        // requires listing them first.
         RouteGroupBuilder routes = app.MapApiGroup("Cluster", "cluster", RequiredPermission.Authenticated)
             .WithPolicy(policy => policy with { RateLimitExemption = RequiredPermission.Members });
-        routes.MapGetAndHead("/v1/cluster", ClusterAsync).RequireNodeState(RequiredNodeState.Bootstrapped)
+        routes
+            .MapGetAndHead("/v1/cluster", ClusterAsync)
+            .RequireNodeState(RequiredNodeState.Bootstrapped)
             .Describe<ClusterStatus>("Show the members and the leader");
-        routes.MapGetAndHead("/v1/status", StatusAsync).RequireNodeState(RequiredNodeState.None).WithMetricName("status")
+        routes
+            .MapGetAndHead("/v1/status", StatusAsync)
+            .RequireNodeState(RequiredNodeState.None)
+            .WithMetricName("status")
             .Describe<Contracts.NodeStatus>("Show this node's status", [Parameters.At]);
     }
 
-    /// <summary>Handles <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.</summary>
+    /// <summary>
+    /// Handles <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.
+    /// </summary>
     private async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request)
     {
         ClusterView view = await host.DescribeClusterAsync();
-        string? leader = view.Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)?.Member.Name;
+        string? leader = view
+            .Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)
+            ?.Member.Name;
         ZoneFailureTolerance zones = new(Voters(member => !member.IsOutgoing), Voters(member => !member.IsIncoming));
-        HashSet<NodeId> healthy = [.. view.Members.Where(member => IsHealthy(view, member)).Select(member => member.Member.Id)];
+        HashSet<NodeId> healthy =
+        [
+            .. view.Members.Where(member => IsHealthy(view, member)).Select(member => member.Member.Id),
+        ];
         Func<NodeId, bool>? isUp = view.FromLeader ? healthy.Contains : null;
-        return common.WriteJson(context.Response, new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
-        {
-            Members = [.. view.Members.Select(member => Describe(view, member))],
-            Zones = zones.Zones.Count == 0 ? null : [.. zones.Zones.Select(zone =>
-                new ZoneStatus(zone, zones.VotersIn(zone), zones.Survives(zone), isUp is null ? null : zones.Survives(zone, isUp)))],
-            ZoneSummary = zones.Describe(isUp),
-        });
+        return common.WriteJson(
+            context.Response,
+            new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
+            {
+                Members = [.. view.Members.Select(member => Describe(view, member))],
+                Zones =
+                    zones.Zones.Count == 0
+                        ? null
+                        :
+                        [
+                            .. zones.Zones.Select(zone => new ZoneStatus(
+                                zone,
+                                zones.VotersIn(zone),
+                                zones.Survives(zone),
+                                isUp is null ? null : zones.Survives(zone, isUp)
+                            )),
+                        ],
+                ZoneSummary = zones.Describe(isUp),
+            }
+        );
 
-        Member[] Voters(Func<ClusterMemberView, bool> isIncluded) => [.. view.Members.Where(one => one.IsVoter && isIncluded(one)).Select(one => one.Member)];
+        Member[] Voters(Func<ClusterMemberView, bool> isIncluded) =>
+            [.. view.Members.Where(one => one.IsVoter && isIncluded(one)).Select(one => one.Member)];
     }
 
     /// <summary>Handles <c>GET /v1/status</c>: the status of this node.</summary>
@@ -61,8 +94,17 @@ internal sealed class ClusterEndpoints(
         if (host.StatusOrNull is not { } status)
         {
             string phase = host.WaitsFor is null ? "starting" : "forming";
-            return common.WriteJson(context.Response, new StartupStatus(
-                settings.Name, phase, host.PhaseDetail, Environment.TickCount64 - _startedMs, ServerVersion.Text, health.FindProblems(showsDetails: false)));
+            return common.WriteJson(
+                context.Response,
+                new StartupStatus(
+                    settings.Name,
+                    phase,
+                    host.PhaseDetail,
+                    Environment.TickCount64 - _startedMs,
+                    ServerVersion.Text,
+                    health.FindProblems(showsDetails: false)
+                )
+            );
         }
 
         DataKeyStatus? dataKeys = await DescribeDataKeysAsync();
@@ -70,13 +112,16 @@ internal sealed class ClusterEndpoints(
         StateHash? hash = view is null ? null : FindHash(view, at);
         if (at >= 0 && hash is null)
         {
-            return new Problem(ProblemType.HashNotRecorded,
-                $"This node has no state hash for index {at}: it records one at every 1,000th applied index and keeps the last few.");
+            return new Problem(
+                ProblemType.HashNotRecorded,
+                $"This node has no state hash for index {at}: it records one at every 1,000th applied index and keeps the last few."
+            );
         }
 
-        // Only callers with the Metrics permission see the store's exact totals. Changes in the totals would reveal when another user creates a key, and how
-        // long its value is.
-        bool showsTotals = view is not null
+        // Only callers with the Metrics permission see the store's exact totals. Changes in the totals would reveal
+        // when another user creates a key, and how long its value is.
+        bool showsTotals =
+            view is not null
             && request.Caller.PermissionsBy(view.Table<AuthView>(), host.Host).Admin.HasFlag(AdminPermissions.Metrics);
         Contracts.NodeStatus body = Describe(status, hash, showsTotals) with { DataKeys = dataKeys };
         if (view is not null)
@@ -120,51 +165,64 @@ internal sealed class ClusterEndpoints(
 
     private static long? KnownOrNull(long value) => value < 0 ? null : value;
 
-    private ClusterMember Describe(ClusterView view, ClusterMemberView member) => new(
-        member.Member.Id.ToString(),
-        member.Member.Name,
-        Role: member.IsVoter ? "voter" : "learner",
-        Peer: member.Member.PeerAddress,
-        Client: host.Members?.Find(member.Member.Id)?.ClientAddress is { Length: > 0 } published ? published : member.Member.ClientAddress,
-        MatchIndex: KnownOrNull(member.MatchIndex),
-        AppliedIndex: KnownOrNull(member.AppliedIndex),
-        Lag: member.MatchIndex < 0 ? null : Math.Max(0, view.CommitIndex - member.MatchIndex),
-        Healthy: IsHealthy(view, member),
-        LastContactMs: KnownOrNull(member.LastContactMs),
-        HasLogSpace: member.Capacity.InLog,
-        HasMemory: member.Capacity.InMemory,
-        Snapshot: member.Snapshot is { } snapshot ? new(snapshot.HeldBytes, snapshot.LengthBytes) : null,
-        CaughtUp: member.IsVoter ? null : member.IsCaughtUp,
-        AutoPromote: member.IsVoter ? null : member.Member.AutoPromote,
-        Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString(),
-        Version: host.VersionOf(member.Member.Id),
-        Zone: member.Member.Zone.Length == 0 ? null : member.Member.Zone,
-        LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
-        ReadReplica: member.Member.IsReadReplica ? true : null,
-        Stalled: member.IsStalled ? true : null,
-        TooSmall: member.IsTooSmall ? true : null,
-        WaitsFor: view.FromLeader ? WaitOf(member) : null);
+    private ClusterMember Describe(ClusterView view, ClusterMemberView member) =>
+        new(
+            member.Member.Id.ToString(),
+            member.Member.Name,
+            Role: member.IsVoter ? "voter" : "learner",
+            Peer: member.Member.PeerAddress,
+            Client: host.Members?.Find(member.Member.Id)?.ClientAddress is { Length: > 0 } published
+                ? published
+                : member.Member.ClientAddress,
+            MatchIndex: KnownOrNull(member.MatchIndex),
+            AppliedIndex: KnownOrNull(member.AppliedIndex),
+            Lag: member.MatchIndex < 0 ? null : Math.Max(0, view.CommitIndex - member.MatchIndex),
+            Healthy: IsHealthy(view, member),
+            LastContactMs: KnownOrNull(member.LastContactMs),
+            HasLogSpace: member.Capacity.InLog,
+            HasMemory: member.Capacity.InMemory,
+            Snapshot: member.Snapshot is { } snapshot ? new(snapshot.HeldBytes, snapshot.LengthBytes) : null,
+            CaughtUp: member.IsVoter ? null : member.IsCaughtUp,
+            AutoPromote: member.IsVoter ? null : member.Member.AutoPromote,
+            Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString(),
+            Version: host.VersionOf(member.Member.Id),
+            Zone: member.Member.Zone.Length == 0 ? null : member.Member.Zone,
+            LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
+            ReadReplica: member.Member.IsReadReplica ? true : null,
+            Stalled: member.IsStalled ? true : null,
+            TooSmall: member.IsTooSmall ? true : null,
+            WaitsFor: view.FromLeader ? WaitOf(member) : null
+        );
 
-    private static string? WaitOf(ClusterMemberView member) => member switch
-    {
-        { IsVoter: true } or { Member.IsReadReplica: true } => null,
-        { IsTooSmall: true } => "memory",
-        { IsCaughtUp: false } => "catch-up",
-        { Member.AutoPromote: false } => "promote",
-        { SpareWait: SpareWait.Vacancy } => "vacancy",
-        { SpareWait: SpareWait.Zone } => "zone",
-        _ => null,
-    };
+    private static string? WaitOf(ClusterMemberView member) =>
+        member switch
+        {
+            { IsVoter: true } or { Member.IsReadReplica: true } => null,
+            { IsTooSmall: true } => "memory",
+            { IsCaughtUp: false } => "catch-up",
+            { Member.AutoPromote: false } => "promote",
+            { SpareWait: SpareWait.Vacancy } => "vacancy",
+            { SpareWait: SpareWait.Zone } => "zone",
+            _ => null,
+        };
 
     /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>
-        view.FromLeader && (member.Member.Id == view.Leader || (member.LastContactMs >= 0 && member.LastContactMs <= settings.MinElectionTimeoutMs));
+        view.FromLeader
+        && (
+            member.Member.Id == view.Leader
+            || (member.LastContactMs >= 0 && member.LastContactMs <= settings.MinElectionTimeoutMs)
+        );
 
     private QueuedClient[] QueuedClients() =>
-    [
-        .. fairness.Levels.SelectMany(level => level.WaitingClients().Select(one => new QueuedClient(one.Client, level.Name, one.Waiting)))
-            .OrderByDescending(one => one.Waiting).Take(MaxQueuedClients),
-    ];
+        [
+            .. fairness
+                .Levels.SelectMany(level =>
+                    level.WaitingClients().Select(one => new QueuedClient(one.Client, level.Name, one.Waiting))
+                )
+                .OrderByDescending(one => one.Waiting)
+                .Take(MaxQueuedClients),
+        ];
 
     private Contracts.NodeStatus Describe(NodeStatus status, StateHash? hash, bool showsTotals)
     {
@@ -175,7 +233,9 @@ internal sealed class ClusterEndpoints(
             Name = settings.Name,
             ClusterId = host.Cluster.ToString(),
             Phase = PhaseName(status),
-            Role = status.Configuration.IsLearner(status.Id) ? "learner" : JsonNamingPolicy.KebabCaseLower.ConvertName(status.Role.ToString()),
+            Role = status.Configuration.IsLearner(status.Id)
+                ? "learner"
+                : JsonNamingPolicy.KebabCaseLower.ConvertName(status.Role.ToString()),
             Term = status.Term,
             Leader = status.Leader.IsNone ? null : status.Configuration.Find(status.Leader)?.Name,
             CommitIndex = status.CommitIndex,
@@ -188,17 +248,42 @@ internal sealed class ClusterEndpoints(
             HasLogSpace = status.HasLogSpace,
             HasMemory = status.HasMemory,
             Disk = status.DiskShortage is { } shortage ? new(shortage.FreeBytes, shortage.NeededBytes) : null,
-            Certificates = [.. host.Certificates.Select(files => new CertificateInfo(files.Purpose, files.Current.NotAfter, files.Current.CaNotAfter))],
-            Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null, host.Budget.QuotaBytes),
-            DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names ? names : null,
+            Certificates =
+            [
+                .. host.Certificates.Select(files => new CertificateInfo(
+                    files.Purpose,
+                    files.Current.NotAfter,
+                    files.Current.CaNotAfter
+                )),
+            ],
+            Memory = new(
+                memory.ResidentBytes,
+                memory.LimitBytes,
+                showsTotals ? memory.Parts.ToDictionary() : null,
+                host.Budget.QuotaBytes
+            ),
+            DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names
+                ? names
+                : null,
             DuplicatePeers = host.DuplicatePeers is { Count: > 0 } all
-                ? [.. all.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))] : null,
-            OlderCopyPeers = host.OlderCopyPeers.Select(member => member.Name).ToArray() is { Length: > 0 } refused ? refused : null,
+                ? [.. all.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))]
+                : null,
+            OlderCopyPeers = host.OlderCopyPeers.Select(member => member.Name).ToArray() is { Length: > 0 } refused
+                ? refused
+                : null,
             Problems = health.FindProblems(showsDetails: showsTotals) is { Count: > 0 } problems ? problems : null,
             Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,
-            SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
-            Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,
-            Divergence = status.Divergence is { } found ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority) : null,
+            SyncLatency = new(
+                status.SyncLatency.P50Microseconds,
+                status.SyncLatency.P99Microseconds,
+                status.SyncLatency.MaxMicroseconds
+            ),
+            Loading = status.Loading is { } loading
+                ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes)
+                : null,
+            Divergence = status.Divergence is { } found
+                ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority)
+                : null,
             StateHash = hash is { } recorded ? new(recorded.Index, recorded.Hash) : null,
             Time = DateTime.UtcNow,
             Connections = new(connections.Limiter.Count, connections.Limiter.Limit, connections.LimitedBy),
@@ -219,15 +304,22 @@ internal sealed class ClusterEndpoints(
             MaxRulesVersion = (int)RulesVersion.Latest,
             Keys = showsTotals ? view.KeyCount : null,
             Bytes = showsTotals ? view.StoredBytes : null,
-            Quota = new(showsTotals ? view.UsedBytes : null, showsTotals ? view.HistoryBytes : null, quota.LimitBytes, quota.HasAlarm, quota.IsReadOnly),
+            Quota = new(
+                showsTotals ? view.UsedBytes : null,
+                showsTotals ? view.HistoryBytes : null,
+                quota.LimitBytes,
+                quota.HasAlarm,
+                quota.IsReadOnly
+            ),
         };
     }
 
-    private string PhaseName(NodeStatus status) => status switch
-    {
-        _ when host.Phase == NodePhase.Stopping => "stopping",
-        { Divergence: not null } => "quarantined",
-        { Loading: not null } => "loading",
-        _ => "running",
-    };
+    private string PhaseName(NodeStatus status) =>
+        status switch
+        {
+            _ when host.Phase == NodePhase.Stopping => "stopping",
+            { Divergence: not null } => "quarantined",
+            { Loading: not null } => "loading",
+            _ => "running",
+        };
 }

@@ -9,9 +9,12 @@ internal sealed class CompactionEndpoints(KvService store, CommonHeaders common)
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "compact", RequiredPermission.Settings);
-        routes.MapPost<CompactRequest>("/v1/compact", CompactAsync)
+        routes
+            .MapPost<CompactRequest>("/v1/compact", CompactAsync)
             .Describe<CompactRequest, CompactResponse>("Drop the history before a revision");
-        routes.MapPost<BumpRevisionRequest>("/v1/revision/bump", BumpAsync).WithMetricName("bump")
+        routes
+            .MapPost<BumpRevisionRequest>("/v1/revision/bump", BumpAsync)
+            .WithMetricName("bump")
             .Describe<BumpRevisionRequest, CompactResponse>("Continue above a revision");
     }
 
@@ -24,7 +27,12 @@ internal sealed class CompactionEndpoints(KvService store, CommonHeaders common)
 
         request.Audit?.NoteAbout($"compact to {body.Revision}");
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new CompactCommand(body.Revision));
-        return outcome.Problem ?? common.WriteJson(context.Response, new CompactResponse(outcome.Result.Revision, body.Revision), outcome.Result.Revision);
+        return outcome.Problem
+            ?? common.WriteJson(
+                context.Response,
+                new CompactResponse(outcome.Result.Revision, body.Revision),
+                outcome.Result.Revision
+            );
     }
 
     /// <summary>Raises the revision above that of another store, so that clients can migrate from that store.</summary>
@@ -37,6 +45,10 @@ internal sealed class CompactionEndpoints(KvService store, CommonHeaders common)
 
         ChangeOutcome outcome = await store.BumpRevisionAsync(request.Call, body.Above);
         return outcome.Problem
-            ?? common.WriteJson(context.Response, new CompactResponse(outcome.Result.Revision, outcome.Result.Revision), outcome.Result.Revision);
+            ?? common.WriteJson(
+                context.Response,
+                new CompactResponse(outcome.Result.Revision, outcome.Result.Revision),
+                outcome.Result.Revision
+            );
     }
 }

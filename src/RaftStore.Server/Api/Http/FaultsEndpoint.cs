@@ -10,20 +10,21 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
 {
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Faults", "faults", RequiredPermission.Faults).RequireNodeState(RequiredNodeState.None);
-        routes.MapGetAndHead("/v1/faults", HandleAsync)
-            .Describe<NodeFaults>("Show the faults injected on this node");
-        routes.MapPost("/v1/faults", HandleAsync)
-            .Describe<FaultsRequest, NodeFaults>("Inject faults on this node");
-        routes.MapDelete("/v1/faults", HandleAsync)
-            .Describe<NodeFaults>("Clear the faults on this node");
+        RouteGroupBuilder routes = app.MapApiGroup("Faults", "faults", RequiredPermission.Faults)
+            .RequireNodeState(RequiredNodeState.None);
+        routes.MapGetAndHead("/v1/faults", HandleAsync).Describe<NodeFaults>("Show the faults injected on this node");
+        routes.MapPost("/v1/faults", HandleAsync).Describe<FaultsRequest, NodeFaults>("Inject faults on this node");
+        routes.MapDelete("/v1/faults", HandleAsync).Describe<NodeFaults>("Clear the faults on this node");
     }
 
     private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (host.Faults is not { } faults)
         {
-            return new Problem(ProblemType.NotFound, "Fault injection is off on this node: start it with --enable-fault-injection.");
+            return new Problem(
+                ProblemType.NotFound,
+                "Fault injection is off on this node: start it with --enable-fault-injection."
+            );
         }
 
         string method = context.Request.Method;
@@ -53,10 +54,19 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
     }
 
     /// <summary>Replaces member ids with member names.</summary>
-    private FaultChange ByName(FaultChange change) => change with { To = [.. change.To.Select(NameOf)], From = [.. change.From.Select(NameOf)] };
+    private FaultChange ByName(FaultChange change) =>
+        change with
+        {
+            To = [.. change.To.Select(NameOf)],
+            From = [.. change.From.Select(NameOf)],
+        };
 
-    private string NameOf(string peer) => host.Members?.Members is { } members && members.All(member => member.Name != peer)
-        && members.FirstOrDefault(member => member.Id.ToString() == peer) is { } found ? found.Name : peer;
+    private string NameOf(string peer) =>
+        host.Members?.Members is { } members
+        && members.All(member => member.Name != peer)
+        && members.FirstOrDefault(member => member.Id.ToString() == peer) is { } found
+            ? found.Name
+            : peer;
 
     private Problem? CheckPeers(FaultChange change)
     {
@@ -75,9 +85,16 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
             Member? member = members.Members.FirstOrDefault(known => known.Name == peer);
             if (member is null || member.Id == host.Id)
             {
-                string names = string.Join(", ", members.Members.Where(known => known.Id != host.Id).Select(known => known.Name));
-                return new Problem(ProblemType.InvalidRequest, member is null
-                    ? $"There is no member '{peer}'. The others are {names}." : $"'{peer}' is this node itself. The others are {names}.");
+                string names = string.Join(
+                    ", ",
+                    members.Members.Where(known => known.Id != host.Id).Select(known => known.Name)
+                );
+                return new Problem(
+                    ProblemType.InvalidRequest,
+                    member is null
+                        ? $"There is no member '{peer}'. The others are {names}."
+                        : $"'{peer}' is this node itself. The others are {names}."
+                );
             }
         }
 

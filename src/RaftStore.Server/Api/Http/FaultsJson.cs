@@ -17,7 +17,13 @@ internal static class FaultsJson
     /// <returns>The error, or null.</returns>
     public static Problem? Validate(FaultsRequest body, out FaultChange change)
     {
-        change = new FaultChange(body.To ?? [], body.From ?? [], new PeerFault(body.Drop ?? false, body.DelayMs ?? 0), body.StallLogMs, body.TickFactor)
+        change = new FaultChange(
+            body.To ?? [],
+            body.From ?? [],
+            new PeerFault(body.Drop ?? false, body.DelayMs ?? 0),
+            body.StallLogMs,
+            body.TickFactor
+        )
         {
             Reset = body.Reset ?? [],
         };
@@ -25,13 +31,18 @@ internal static class FaultsJson
         bool hasFault = body.Drop is not null || body.DelayMs is not null;
         string? detail = body switch
         {
-            { DelayMs: < 0 or > FaultPlan.MaxDelayMs } => $"'delayMs' must be a whole number from 0 to {FaultPlan.MaxDelayMs}, in milliseconds.",
-            { StallLogMs: < 0 or > FaultPlan.MaxLogStallMs } => $"'stallLogMs' must be a whole number from 0 to {FaultPlan.MaxLogStallMs}, in milliseconds.",
-            { TickFactor: < NodeClock.MinFactor or > NodeClock.MaxFactor } => "'tickFactor' must be a number from 0.1 to 10; 1 is the clock's normal speed.",
+            { DelayMs: < 0 or > FaultPlan.MaxDelayMs } =>
+                $"'delayMs' must be a whole number from 0 to {FaultPlan.MaxDelayMs}, in milliseconds.",
+            { StallLogMs: < 0 or > FaultPlan.MaxLogStallMs } =>
+                $"'stallLogMs' must be a whole number from 0 to {FaultPlan.MaxLogStallMs}, in milliseconds.",
+            { TickFactor: < NodeClock.MinFactor or > NodeClock.MaxFactor } =>
+                "'tickFactor' must be a number from 0.1 to 10; 1 is the clock's normal speed.",
             _ when change.To.Contains("") => "'to' must be a list of member names.",
             _ when change.From.Contains("") => "'from' must be a list of member names.",
-            _ when hasPeers && !hasFault => "'to' and 'from' need 'drop' or 'delayMs', which say what happens to those messages.",
-            _ when hasFault && !hasPeers => "'drop' and 'delayMs' need 'to' or 'from', which say whose messages are affected.",
+            _ when hasPeers && !hasFault =>
+                "'to' and 'from' need 'drop' or 'delayMs', which say what happens to those messages.",
+            _ when hasFault && !hasPeers =>
+                "'drop' and 'delayMs' need 'to' or 'from', which say whose messages are affected.",
             { StallLogMs: null, TickFactor: null } when !hasPeers && change.Reset.Count == 0 =>
                 "The body has no fault. Give 'to' or 'from' with 'drop' or 'delayMs', or 'stallLogMs', or 'tickFactor', or 'reset'.",
             _ => null,

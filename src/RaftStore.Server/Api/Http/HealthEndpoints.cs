@@ -5,9 +5,17 @@ using RaftStore.Services.Health;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the same paths and parameters as in etcd 3.5.30. Unknown parameters are ignored, because a
-/// failed probe causes a restart of the node.</summary>
-internal sealed class HealthEndpoints(NodeService node, HealthService health, Authorizer permissions, CommonHeaders common, ServerSettings settings)
+/// <summary>
+/// <c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the same paths and parameters as in etcd 3.5.30. Unknown
+/// parameters are ignored, because a failed probe causes a restart of the node.
+/// </summary>
+internal sealed class HealthEndpoints(
+    NodeService node,
+    HealthService health,
+    Authorizer permissions,
+    CommonHeaders common,
+    ServerSettings settings
+)
 {
     /// <summary>Anybody may probe, so a cluster with users keeps its paths and addresses to itself.</summary>
     private bool ShowsDetails => permissions.Rules is { IsEnabled: false };
@@ -17,13 +25,18 @@ internal sealed class HealthEndpoints(NodeService node, HealthService health, Au
     {
         RouteGroupBuilder routes = app.MapApiGroup("Health", "readyz", RequiredPermission.None).AsProbe();
 
-        // Liveness only means that the server responds. Liveness needs no other check: a failed node exits by itself, and restarting a node that is loading or
-        // waiting would not help.
+        // Liveness only means that the server responds. Liveness needs no other check: a failed node exits by itself,
+        // and restarting a node that is loading or waiting would not help.
         HealthCheck[] live = [new(HealthService.SerializableRead, HealthImpacts.OutOfService, () => null, Remedy: "")];
 
-        // The non_learner check runs only at its own subpath of /readyz. A learner counts as ready, because it serves RaftStore's HTTP API.
-        HealthCheck voter = new("non_learner", HealthImpacts.OutOfService,
-            () => node.Members?.IsVoter(node.Id) == true ? null : new("The node has no vote"), "See kvctl member list.");
+        // The non_learner check runs only at its own subpath of /readyz. A learner counts as ready, because it serves
+        // RaftStore's HTTP API.
+        HealthCheck voter = new(
+            "non_learner",
+            HealthImpacts.OutOfService,
+            () => node.Members?.IsVoter(node.Id) == true ? null : new("The node has no vote"),
+            "See kvctl member list."
+        );
         MapProbe(routes, "livez", live, live);
         MapProbe(routes, "readyz", health.Checks, [.. health.Checks, voter]);
         if (settings.ServesEtcd)
@@ -32,14 +45,21 @@ internal sealed class HealthEndpoints(NodeService node, HealthService health, Au
         }
     }
 
-    private void MapProbe(IEndpointRouteBuilder routes, string name, IReadOnlyList<HealthCheck> byDefault, HealthCheck[] all)
+    private void MapProbe(
+        IEndpointRouteBuilder routes,
+        string name,
+        IReadOnlyList<HealthCheck> byDefault,
+        HealthCheck[] all
+    )
     {
         routes.MapGetAndHead($"/{name}", (context, _) => ProbeAsync(context, byDefault)).WithMetricName(name);
         foreach (HealthCheck check in all)
         {
             // Whoever asks for one check wants the status code to tell its result.
             HealthCheck[] alone = [check with { Impact = HealthImpacts.OutOfService }];
-            routes.MapGetAndHead($"/{name}/{check.Name}", (context, _) => ProbeAsync(context, alone)).WithMetricName(name);
+            routes
+                .MapGetAndHead($"/{name}/{check.Name}", (context, _) => ProbeAsync(context, alone))
+                .WithMetricName(name);
         }
     }
 

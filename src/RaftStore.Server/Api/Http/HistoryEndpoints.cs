@@ -16,23 +16,43 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("History", "history", RequiredPermission.Keys).WithOwnQueryCheck();
-        routes.MapGet("/v1/revision", FindAsync).RequirePermission(RequiredPermission.Authenticated)
+        routes
+            .MapGet("/v1/revision", FindAsync)
+            .RequirePermission(RequiredPermission.Authenticated)
             .Describe<MomentResponse>("Find the revision of a moment", KeyQuery.Find.Rows);
-        routes.MapGet("/v1/changes", ListAsync)
-            .Describe<ChangeLogResponse>("List the revisions that changed a range, with their times and authors", KeyQuery.Log.Rows);
-        routes.MapGet("/v1/diff", DiffAsync)
+        routes
+            .MapGet("/v1/changes", ListAsync)
+            .Describe<ChangeLogResponse>(
+                "List the revisions that changed a range, with their times and authors",
+                KeyQuery.Log.Rows
+            );
+        routes
+            .MapGet("/v1/diff", DiffAsync)
             .Describe<DiffResponse>("List the keys that differ between two moments", KeyQuery.Diff.Rows);
-        routes.MapGet("/v1/deletion", PreviewDeletionAsync)
-            .Describe<DeletionResponse>("Show whether the deletion of a range could be undone", KeyQuery.DeleteRange.Rows);
-        routes.MapGet("/v1/revert", PreviewAsync).WithMetricName("revert")
+        routes
+            .MapGet("/v1/deletion", PreviewDeletionAsync)
+            .Describe<DeletionResponse>(
+                "Show whether the deletion of a range could be undone",
+                KeyQuery.DeleteRange.Rows
+            );
+        routes
+            .MapGet("/v1/revert", PreviewAsync)
+            .WithMetricName("revert")
             .Describe<RevertResponse>("Show what a revert would do", KeyQuery.Preview.Rows);
-        routes.MapPost("/v1/revert", RevertAsync).WithMetricName("revert")
-            .Describe<RevertRequest, RevertResponse>("Put keys back as they were at a moment, or undo one revision", KeyQuery.Revert.Rows);
+        routes
+            .MapPost("/v1/revert", RevertAsync)
+            .WithMetricName("revert")
+            .Describe<RevertRequest, RevertResponse>(
+                "Put keys back as they were at a moment, or undo one revision",
+                KeyQuery.Revert.Rows
+            );
     }
 
     /// <summary>Handles <c>GET /v1/revision</c>.</summary>
-    private ValueTask<Problem?> FindAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, KeyQuery.Find.Check(request.Target),
-        read => new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision)));
+    private ValueTask<Problem?> FindAsync(HttpContext context, ApiRequest request) =>
+        ReadAsync(context, request, KeyQuery.Find.Check(request.Target), read =>
+            new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision))
+        );
 
     /// <summary>Handles <c>GET /v1/changes</c>.</summary>
     private ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
@@ -41,8 +61,13 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         return ReadAsync(context, request, KeyQuery.Log.Check(target), async read =>
         {
             ChangeLogQuery query = new(
-                KeyQuery.RangeOf(target), Since.Of(target), Until.Of(target), (int?)Limit.Of(target) ?? DefaultRevisions,
-                (int?)Changes.Of(target) ?? DefaultChanges, MinDeletes.Of(target) ?? 0);
+                KeyQuery.RangeOf(target),
+                Since.Of(target),
+                Until.Of(target),
+                (int?)Limit.Of(target) ?? DefaultRevisions,
+                (int?)Changes.Of(target) ?? DefaultChanges,
+                MinDeletes.Of(target) ?? 0
+            );
             return Respond(context, await history.ListAsync(context.ScanCall(), read, query), read.View!.Revision);
         });
     }
@@ -52,12 +77,24 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     {
         RequestTarget target = request.Target;
         DiffCursor? cursor = null;
-        Problem? malformed = KeyQuery.Diff.Check(target) ?? Require(target, From) ?? ParseCursor(Cursor.Of(target), out cursor);
+        Problem? malformed = KeyQuery.Diff.Check(target)
+            ?? Require(target, From)
+            ?? ParseCursor(Cursor.Of(target), out cursor);
         return ReadAsync(context, request, malformed, async read =>
         {
             DiffQuery query = new(
-                KeyQuery.RangeOf(target), From.Of(target)!, To.Of(target), (int?)Limit.Of(target) ?? MaxLimit, KeysOnly.IsSet(target), cursor);
-            (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(context.ScanCall(), read, query);
+                KeyQuery.RangeOf(target),
+                From.Of(target)!,
+                To.Of(target),
+                (int?)Limit.Of(target) ?? MaxLimit,
+                KeysOnly.IsSet(target),
+                cursor
+            );
+            (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(
+                context.ScanCall(),
+                read,
+                query
+            );
             if (problem is null && page!.LongestBytes > ResponseMemoryLimiter.ChunkBytes)
             {
                 problem = await store.Responses.HoldAsync(context, page.LongestBytes);
@@ -76,7 +113,11 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     private ValueTask<Problem?> PreviewDeletionAsync(HttpContext context, ApiRequest request) =>
         ReadAsync(context, request, KeyQuery.DeleteRange.Check(request.Target), async read =>
         {
-            DeletionResponse preview = await history.PreviewDeletionAsync(context.ScanCall(), read.Reader!, KeyQuery.RangeOf(request.Target));
+            DeletionResponse preview = await history.PreviewDeletionAsync(
+                context.ScanCall(),
+                read.Reader!,
+                KeyQuery.RangeOf(request.Target)
+            );
             return common.WriteJson(context.Response, preview, preview.Revision);
         });
 
@@ -85,7 +126,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     {
         RequestTarget target = request.Target;
         RevertQuery? query = null;
-        return KeyQuery.Preview.Check(target) ?? ParseRevert(target, To.Of(target), Undo.Of(target), out query)
+        return KeyQuery.Preview.Check(target)
+            ?? ParseRevert(target, To.Of(target), Undo.Of(target), out query)
             ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
             ?? Respond(context, await history.PreviewAsync(context.ScanCall(), query!));
     }
@@ -107,7 +149,9 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
 
         if (body is { Undo: < 1 } or { Undo: not null, UnchangedSince: not null })
         {
-            return JsonBody.Invalid("'undo' must be a revision above 0. It is its own condition, so leave out 'unchangedSince'.");
+            return JsonBody.Invalid(
+                "'undo' must be a revision above 0. It is its own condition, so leave out 'unchangedSince'."
+            );
         }
 
         if (ParseRevert(request.Target, to, body.Undo, out RevertQuery? query) is { } problem)
@@ -125,10 +169,16 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         {
             ({ } moment, null, { } key, _) => new RevertQuery(key, moment, RevertScope.Key),
             ({ } moment, null, _, { } prefix) => new RevertQuery(prefix, moment),
-            (null, { } revision, null, var prefix) => new RevertQuery(prefix, Moment.FromRevision(revision), RevertScope.Revision),
+            (null, { } revision, null, var prefix) => new RevertQuery(
+                prefix,
+                Moment.FromRevision(revision),
+                RevertScope.Revision
+            ),
             _ => null,
         };
-        return query is null ? Parameter.Invalid("Give either 'to' with 'prefix' or 'key', or 'undo' with an optional 'prefix'.") : null;
+        return query is null
+            ? Parameter.Invalid("Give either 'to' with 'prefix' or 'key', or 'undo' with an optional 'prefix'.")
+            : null;
     }
 
     private static Problem? Require(RequestTarget target, Parameter parameter) =>
@@ -138,44 +188,79 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     private static Problem? ParseCursor(string? text, out DiffCursor? cursor)
     {
         cursor = null;
-        if (text?.Split('.') is [var head, var number] && Base64Url.IsValid(head) && Digits.TryParse(number, out long skipped))
+        if (
+            text?.Split('.') is [var head, var number]
+            && Base64Url.IsValid(head)
+            && Digits.TryParse(number, out long skipped)
+        )
         {
             cursor = new DiffCursor(Base64Url.DecodeFromChars(head), skipped);
         }
 
-        return text is null || cursor is not null ? null : new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
+        return text is null || cursor is not null
+            ? null
+            : new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
     }
 
-    private Problem? Respond(HttpContext context, (RevertResponse? Body, Problem? Problem) outcome) => Respond(context, outcome, outcome.Body?.Revision);
+    private Problem? Respond(HttpContext context, (RevertResponse? Body, Problem? Problem) outcome) =>
+        Respond(context, outcome, outcome.Body?.Revision);
 
     private Problem? Respond<T>(HttpContext context, (T? Body, Problem? Problem) outcome, long? revision)
         where T : class => outcome.Problem ?? common.WriteJson(context.Response, outcome.Body!, revision);
 
     /// <summary>Responds from a reader that checks the caller's permissions, unless the query is malformed.</summary>
-    private async ValueTask<Problem?> ReadAsync(HttpContext context, ApiRequest request, Problem? malformed, Func<ReadOutcome, ValueTask<Problem?>> respond)
+    private async ValueTask<Problem?> ReadAsync(
+        HttpContext context,
+        ApiRequest request,
+        Problem? malformed,
+        Func<ReadOutcome, ValueTask<Problem?>> respond
+    )
     {
         if (malformed is not null)
         {
             return malformed;
         }
 
-        using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { At = null, IsInspection = true });
-        return KvReadHandler.SetStaleness(context.Response, read) ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
+        using ReadOutcome read = await store.ScanAsync(
+            request.Call,
+            KeyQuery.ConstraintsOf(request.Target) with
+            {
+                At = null,
+                IsInspection = true,
+            }
+        );
+        return KvReadHandler.SetStaleness(context.Response, read)
+            ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
             ?? await respond(read);
     }
 
     /// <summary>Writes a <see cref="DiffResponse"/>, with one value in memory at a time.</summary>
-    private async ValueTask WriteDiffAsync(HttpResponse response, RequestTarget target, KvReader reader, DiffPage page, (long From, long To) revisions)
+    private async ValueTask WriteDiffAsync(
+        HttpResponse response,
+        RequestTarget target,
+        KvReader reader,
+        DiffPage page,
+        (long From, long To) revisions
+    )
     {
         (bool keysOnly, bool utf8) = (KeysOnly.IsSet(target), IsUtf8(target));
         common.Apply(response, reader.View.Revision);
         response.ContentType = MediaTypes.Json;
         PipeWriter writer = response.BodyWriter;
         string cursor = page.Next is { } next
-            ? string.Create(CultureInfo.InvariantCulture, $"\"cursor\":\"{Base64Url.EncodeToString(next.Head)}.{next.Skipped}\",")
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"\"cursor\":\"{Base64Url.EncodeToString(next.Head)}.{next.Skipped}\","
+            )
             : "";
-        writer.Write(System.Text.Encoding.ASCII.GetBytes(
-            string.Create(CultureInfo.InvariantCulture, $$"""{"from":{{revisions.From}},"to":{{revisions.To}},{{cursor}}"changes":""")));
+        writer.Write(
+            System.Text.Encoding.ASCII.GetBytes(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $$"""{"from":{{revisions.From}},"to":{{revisions.To}},{{cursor}}"changes":"""
+                )
+            )
+        );
         if (await response.WriteListAsync(page.Keys.ToAsyncEnumerable(), WriteKeyAsync))
         {
             writer.Write("}"u8);

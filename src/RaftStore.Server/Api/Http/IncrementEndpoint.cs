@@ -9,7 +9,8 @@ internal sealed class IncrementEndpoint(KvService store, BodyReader bodies, Comm
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Keys", "increment", RequiredPermission.Keys).WithOwnQueryCheck();
-        routes.MapPost("/v1/increment", HandleAsync)
+        routes
+            .MapPost("/v1/increment", HandleAsync)
             .Describe<IncrementRequest, IncrementResponse>("Add to the number in a key", KeyQuery.Increment.Rows);
     }
 
@@ -22,7 +23,9 @@ internal sealed class IncrementEndpoint(KvService store, BodyReader bodies, Comm
 
         if (Parameters.Key.Of(request.Target) is not { } key)
         {
-            return Parameter.Invalid("'key' is missing. Name the key that holds the number, as in /v1/increment?key=visits.");
+            return Parameter.Invalid(
+                "'key' is missing. Name the key that holds the number, as in /v1/increment?key=visits."
+            );
         }
 
         if (EntityTags.RefuseAny(context.Request.Headers, "an increment") is { } conditional)
@@ -49,6 +52,10 @@ internal sealed class IncrementEndpoint(KvService store, BodyReader bodies, Comm
         }
 
         long value = long.Parse(outcome.Result.Previous!.Value.Value.Span, CultureInfo.InvariantCulture);
-        return common.WriteJson(context.Response, new IncrementResponse(outcome.Result.Revision, value), outcome.Result.Revision);
+        return common.WriteJson(
+            context.Response,
+            new IncrementResponse(outcome.Result.Revision, value),
+            outcome.Result.Revision
+        );
     }
 }

@@ -11,27 +11,48 @@ namespace RaftStore.Server.Api.Http;
 
 /// <summary>Overviews for operators and the dashboard: prefixes, locks, traffic and events.</summary>
 internal sealed class InspectionEndpoints(
-    KvService store, LeaseService leases, NodeService node, KeyTreeService prefixes, TrafficSampler traffic, CommonHeaders common)
+    KvService store,
+    LeaseService leases,
+    NodeService node,
+    KeyTreeService prefixes,
+    TrafficSampler traffic,
+    CommonHeaders common
+)
 {
     private const int DefaultLimit = 100;
     private const int MaxRanked = 20;
 
     private static readonly KeyQuery ForLargest = new("this request", [Parameters.Prefix, Parameters.Consistency]);
     private static readonly KeyQuery ForLocks = ForLargest with { Rows = [.. ForLargest.Rows, Parameters.Limit] };
-    private static readonly KeyQuery ForPrefixes = ForLocks with { Rows = [.. ForLocks.Rows, Parameters.Cursor, Parameters.AtMoment] };
+    private static readonly KeyQuery ForPrefixes = ForLocks with
+    {
+        Rows = [.. ForLocks.Rows, Parameters.Cursor, Parameters.AtMoment],
+    };
 
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Inspection", "inspection", RequiredPermission.Authenticated);
-        routes.MapGet("/v1/prefixes", PrefixesAsync).RequirePermission(RequiredPermission.Keys).WithOwnQueryCheck()
+        routes
+            .MapGet("/v1/prefixes", PrefixesAsync)
+            .RequirePermission(RequiredPermission.Keys)
+            .WithOwnQueryCheck()
             .Describe<PrefixPage>("List the keys and prefixes one level below a prefix", ForPrefixes.Rows);
-        routes.MapGet("/v1/prefixes/largest", LargestAsync).RequirePermission(RequiredPermission.Keys).WithOwnQueryCheck()
+        routes
+            .MapGet("/v1/prefixes/largest", LargestAsync)
+            .RequirePermission(RequiredPermission.Keys)
+            .WithOwnQueryCheck()
             .Describe<PrefixSizes>("Show the largest keys and prefixes below a prefix", ForLargest.Rows);
-        routes.MapGet("/v1/locks", LocksAsync).WithOwnQueryCheck()
+        routes
+            .MapGet("/v1/locks", LocksAsync)
+            .WithOwnQueryCheck()
             .Describe<LockList>("List the held locks with their waiters", ForLocks.Rows);
-        routes.MapGet("/v1/traffic", TrafficAsync).RequirePermission(RequiredPermission.Metrics)
+        routes
+            .MapGet("/v1/traffic", TrafficAsync)
+            .RequirePermission(RequiredPermission.Metrics)
             .Describe<TrafficReport>("Show this node's hottest keys and busiest clients");
-        routes.MapGet("/v1/events", EventsAsync).RequireNodeState(RequiredNodeState.None)
+        routes
+            .MapGet("/v1/events", EventsAsync)
+            .RequireNodeState(RequiredNodeState.None)
             .Describe<ClusterEventList>("List the elections and membership changes that this node has seen");
     }
 
@@ -48,19 +69,36 @@ internal sealed class InspectionEndpoints(
             // Revision 0 is as empty as revision 1, but a RangeQuery would read it as the latest.
             KvReader reader = read.Reader!;
             long revision = Math.Max(read.Revision, 1);
-            long keys = await reader.Read(new Kv.RangeQuery(KeyQuery.RangeOf(request.Target)) { Revision = revision }).CountAsync(context.NextTimeSlice);
-            (List<PrefixNode> entries, byte[]? next) =
-                await KeyTreeService.ListAsync(reader, revision, prefix, Base64Url.DecodeFromChars(cursor), LimitOf(request), context.NextTimeSlice);
-            PrefixPage page = new(read.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));
+            long keys = await reader
+                .Read(new Kv.RangeQuery(KeyQuery.RangeOf(request.Target)) { Revision = revision })
+                .CountAsync(context.NextTimeSlice);
+            (List<PrefixNode> entries, byte[]? next) = await KeyTreeService.ListAsync(
+                reader,
+                revision,
+                prefix,
+                Base64Url.DecodeFromChars(cursor),
+                LimitOf(request),
+                context.NextTimeSlice
+            );
+            PrefixPage page = new(
+                read.Revision,
+                keys,
+                [.. entries.Select(Describe)],
+                next is null ? null : Base64Url.EncodeToString(next)
+            );
             return common.WriteJson(context.Response, page, reader.View.Revision);
         });
 
     /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>
-    private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForLargest, async (prefix, read) =>
-    {
-        PrefixUsage usage = await prefixes.MeasureAsync(read.Reader!, prefix, context.RequestAborted);
-        return common.WriteJson(context.Response, new PrefixSizes(usage.Revision, usage.Keys, usage.Bytes, [.. usage.Largest.Select(Describe)]));
-    });
+    private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) =>
+        ReadAsync(context, request, ForLargest, async (prefix, read) =>
+        {
+            PrefixUsage usage = await prefixes.MeasureAsync(read.Reader!, prefix, context.RequestAborted);
+            return common.WriteJson(
+                context.Response,
+                new PrefixSizes(usage.Revision, usage.Keys, usage.Bytes, [.. usage.Largest.Select(Describe)])
+            );
+        });
 
     /// <summary>Handles <c>GET /v1/locks</c>.</summary>
     private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
@@ -76,22 +114,50 @@ internal sealed class InspectionEndpoints(
     private ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request)
     {
         TrafficEstimate sampled = traffic.Read();
-        return new(common.WriteJson(context.Response, new TrafficReport(
-            sampled.DurationMs,
-            [
-                .. sampled.Keys.Where(key => store.MayStillRead(request.Call, key.Item.ToRange())).Take(MaxRanked)
-                    .Select(key => new HotKey(key.Item.ToBytes(), key.Item.IsPrefix, key.Reads, key.Writes)),
-            ],
-            [.. sampled.Clients.Take(MaxRanked).Select(one => new BusyClient(one.Reads, one.Writes, one.Item.Name, one.Item.Address?.ToString()))])));
+        return new(
+            common.WriteJson(
+                context.Response,
+                new TrafficReport(
+                    sampled.DurationMs,
+                    [
+                        .. sampled
+                            .Keys.Where(key => store.MayStillRead(request.Call, key.Item.ToRange()))
+                            .Take(MaxRanked)
+                            .Select(key => new HotKey(key.Item.ToBytes(), key.Item.IsPrefix, key.Reads, key.Writes)),
+                    ],
+                    [
+                        .. sampled
+                            .Clients.Take(MaxRanked)
+                            .Select(one => new BusyClient(
+                                one.Reads,
+                                one.Writes,
+                                one.Item.Name,
+                                one.Item.Address?.ToString()
+                            )),
+                    ]
+                )
+            )
+        );
     }
 
     /// <summary>Handles <c>GET /v1/events</c>.</summary>
-    private ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) => new(
-        common.WriteJson(context.Response, new ClusterEventList(
-        [
-            .. node.Events.Select(one =>
-                new ClusterEvent(one.Time, Environment.TickCount64 - one.TickMs, one.Kind, one.Term, one.Member.ToString(), one.Name, one.Reason)),
-        ])));
+    private ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) =>
+        new(
+            common.WriteJson(
+                context.Response,
+                new ClusterEventList([
+                    .. node.Events.Select(one => new ClusterEvent(
+                        one.Time,
+                        Environment.TickCount64 - one.TickMs,
+                        one.Kind,
+                        one.Term,
+                        one.Member.ToString(),
+                        one.Name,
+                        one.Reason
+                    )),
+                ])
+            )
+        );
 
     private static int LimitOf(ApiRequest request) => (int?)Parameters.Limit.Of(request.Target) ?? DefaultLimit;
 
@@ -99,8 +165,17 @@ internal sealed class InspectionEndpoints(
 
     private async Task<LockQueueInfo> DescribeAsync(ServiceCallContext call, HeldLock held, KvView view)
     {
-        LockClaimInfo[] claims = await Task.WhenAll(held.Claimants.Select(claimant => DescribeAsync(call, claimant, view)));
-        return new LockQueueInfo(held.Name, held.Claimants[0].Claim.Token, claims[0], held.Waiting, claims[1..], held.IsPlaceInQueue ? true : null);
+        LockClaimInfo[] claims = await Task.WhenAll(
+            held.Claimants.Select(claimant => DescribeAsync(call, claimant, view))
+        );
+        return new LockQueueInfo(
+            held.Name,
+            held.Claimants[0].Claim.Token,
+            claims[0],
+            held.Waiting,
+            claims[1..],
+            held.IsPlaceInQueue ? true : null
+        );
     }
 
     private async Task<LockClaimInfo> DescribeAsync(ServiceCallContext call, LockClaimant claimant, KvView view)
@@ -109,20 +184,40 @@ internal sealed class InspectionEndpoints(
         long remainingMs = await leases.RemainingMsAsync(call, view, lease);
         Author account = view.AuthorOf(lease.Owner);
         DateTimeOffset? since = HistoryService.TimeOf(claimant.SinceMs);
-        return new LockClaimInfo(claimant.Owner, lease.Id, ApiDuration.Format(remainingMs), account.Name, HistoryService.NameOf(account.Kind), since);
+        return new LockClaimInfo(
+            claimant.Owner,
+            lease.Id,
+            ApiDuration.Format(remainingMs),
+            account.Name,
+            HistoryService.NameOf(account.Kind),
+            since
+        );
     }
 
-    /// <summary>Checks the query, and responds for its prefix from a reader that checks the caller's permissions.</summary>
+    /// <summary>
+    /// Checks the query, and responds for its prefix from a reader that checks the caller's permissions.
+    /// </summary>
     private async ValueTask<Problem?> ReadAsync(
-        HttpContext context, ApiRequest request, KeyQuery query, Func<byte[], ReadOutcome, ValueTask<Problem?>> respond)
+        HttpContext context,
+        ApiRequest request,
+        KeyQuery query,
+        Func<byte[], ReadOutcome, ValueTask<Problem?>> respond
+    )
     {
         if (query.Check(request.Target) is { } malformed)
         {
             return malformed;
         }
 
-        using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { IsInspection = true });
-        return KvReadHandler.SetStaleness(context.Response, read) ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
+        using ReadOutcome read = await store.ScanAsync(
+            request.Call,
+            KeyQuery.ConstraintsOf(request.Target) with
+            {
+                IsInspection = true,
+            }
+        );
+        return KvReadHandler.SetStaleness(context.Response, read)
+            ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
             ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read);
     }
 }

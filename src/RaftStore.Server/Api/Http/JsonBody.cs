@@ -9,10 +9,19 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Limits on the shape of a request body.</summary>
-/// <param name="MaxItems">The maximum total number of items in all lists. This limit keeps a long body from allocating millions of objects.</param>
+/// <param name="MaxItems">
+/// The maximum total number of items in all lists. This limit keeps a long body from allocating millions of objects.
+/// </param>
 /// <param name="Items">The noun that error messages use for the items of a list.</param>
-/// <param name="RepeatedField">The error type for a field that appears twice; null to report a generic invalid request.</param>
-internal sealed record JsonLimits(int MaxDepth = 4, int MaxItems = int.MaxValue, string Items = "list items", ProblemType? RepeatedField = null)
+/// <param name="RepeatedField">
+/// The error type for a field that appears twice; null to report a generic invalid request.
+/// </param>
+internal sealed record JsonLimits(
+    int MaxDepth = 4,
+    int MaxItems = int.MaxValue,
+    string Items = "list items",
+    ProblemType? RepeatedField = null
+)
 {
     public static readonly JsonLimits Default = new();
 }
@@ -26,7 +35,12 @@ internal static class JsonBody
     private static readonly JsonSerializerOptions Options = CreateOptions();
 
     /// <summary>Maps POST with a JSON body. The handler runs only if the body can be parsed.</summary>
-    public static IEndpointConventionBuilder MapPost<T>(this IEndpointRouteBuilder routes, string pattern, JsonHandler<T> handler, JsonLimits? limits = null)
+    public static IEndpointConventionBuilder MapPost<T>(
+        this IEndpointRouteBuilder routes,
+        string pattern,
+        JsonHandler<T> handler,
+        JsonLimits? limits = null
+    )
     {
         BodyReader bodies = routes.ServiceProvider.GetRequiredService<BodyReader>();
         return routes.MapPost(pattern, async (context, request) =>
@@ -39,16 +53,23 @@ internal static class JsonBody
     /// <summary>Reads and parses the body of a request.</summary>
     /// <returns>The record, which is only valid if there is no error.</returns>
     public static async ValueTask<(T Body, Problem? Problem)> ReadJsonAsync<T>(
-        this BodyReader bodies, HttpContext context, ApiRequest request, JsonLimits? limits = null)
+        this BodyReader bodies,
+        HttpContext context,
+        ApiRequest request,
+        JsonLimits? limits = null
+    )
     {
         using BodyBuffer buffer = new();
         T body = default!;
-        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? await request.WaitToParseAsync(buffer.Bytes.Length);
+        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer)
+            ?? await request.WaitToParseAsync(buffer.Bytes.Length);
         problem ??= request.Recheck() ?? Parse(buffer.Bytes.Span, out body, limits);
         return (body, problem);
     }
 
-    /// <summary>Parses a request body. Refuses unknown, repeated and missing fields, nulls, and values of the wrong type.</summary>
+    /// <summary>
+    /// Parses a request body. Refuses unknown, repeated and missing fields, nulls, and values of the wrong type.
+    /// </summary>
     /// <returns>An error that names the field, or null.</returns>
     public static Problem? Parse<T>(ReadOnlySpan<byte> json, out T body, JsonLimits? limits = null)
     {
@@ -59,18 +80,25 @@ internal static class JsonBody
             body = problem is null ? JsonSerializer.Deserialize(json, TypeInfo<T>())! : body;
             return problem;
         }
-        catch (Exception exception) when (exception is InvalidOperationException || exception.InnerException is InvalidOperationException)
+        catch (Exception exception)
+            when (exception is InvalidOperationException || exception.InnerException is InvalidOperationException)
         {
             return Invalid("A name or a string in the body is not valid UTF-8, or has half of a surrogate pair.");
         }
         catch (JsonException exception)
         {
-            return Invalid(json.IsEmpty ? "The body is empty. Send a JSON object, at least {}." : $"The body is not valid JSON: {exception.Message}");
+            return Invalid(
+                json.IsEmpty
+                    ? "The body is empty. Send a JSON object, at least {}."
+                    : $"The body is not valid JSON: {exception.Message}"
+            );
         }
     }
 
     /// <summary>Writes a whole response, with the common headers.</summary>
-    /// <param name="revision">The store's revision that the response refers to; null for this node's latest revision.</param>
+    /// <param name="revision">
+    /// The store's revision that the response refers to; null for this node's latest revision.
+    /// </param>
     /// <returns>Always null (no error), so that a handler can end by returning this method's result.</returns>
     public static Problem? WriteJson<T>(this CommonHeaders common, HttpResponse response, T body, long? revision = null)
     {
@@ -92,12 +120,16 @@ internal static class JsonBody
     /// <returns>False if the bytes are not valid base64.</returns>
     public static bool TryDecodeBase64(ref ReadOnlyMemory<byte> bytes)
     {
-        bool isValid = Base64.DecodeFromUtf8InPlace(MemoryMarshal.AsMemory(bytes).Span, out int length) == OperationStatus.Done;
+        bool isValid =
+            Base64.DecodeFromUtf8InPlace(MemoryMarshal.AsMemory(bytes).Span, out int length) == OperationStatus.Done;
         bytes = bytes[..length];
         return isValid;
     }
 
-    /// <summary>The values of a pair of fields such as <c>key</c> and <c>key64</c>: text if the bytes are UTF-8, otherwise base64url.</summary>
+    /// <summary>
+    /// The values of a pair of fields such as <c>key</c> and <c>key64</c>: text if the bytes are UTF-8, otherwise
+    /// base64url.
+    /// </summary>
     public static (string? Text, string? Base64) TextOrBase64(ReadOnlySpan<byte> bytes) =>
         Utf8.IsValid(bytes) ? (Encoding.UTF8.GetString(bytes), null) : (null, Base64Url.EncodeToString(bytes));
 
@@ -110,10 +142,12 @@ internal static class JsonBody
             Converters = { new UndecodedBytesConverter(), new UtcTimeConverter() },
             TypeInfoResolver = ApiJson.Default.WithAddedModifier(static type =>
             {
-                // Write the "replaces" field for every learner, even if the value is null, and omit the field for other members.
+                // Write the "replaces" field for every learner, even if the value is null, and omit the field for other
+                // members.
                 if (type.Type == typeof(ClusterMember))
                 {
-                    type.Properties.Single(field => field.Name == "replaces").ShouldSerialize = static (member, _) => ((ClusterMember)member).Role == "learner";
+                    type.Properties.Single(field => field.Name == "replaces").ShouldSerialize = static (member, _) =>
+                        ((ClusterMember)member).Role == "learner";
                 }
             }),
         };
@@ -121,8 +155,11 @@ internal static class JsonBody
         return options;
     }
 
-    /// <summary>Validates a document against a record's generated metadata, before any object is created. The serializer's strict mode is not enough: it treats
-    /// null as an absent field, does not limit lists, and names .NET types in its errors instead of the valid fields.</summary>
+    /// <summary>
+    /// Validates a document against a record's generated metadata, before any object is created. The serializer's
+    /// strict mode is not enough: it treats null as an absent field, does not limit lists, and names .NET types in its
+    /// errors instead of the valid fields.
+    /// </summary>
     private ref struct SchemaValidator(ReadOnlySpan<byte> json, JsonLimits limits)
     {
         private Utf8JsonReader _reader = new(json, new JsonReaderOptions { MaxDepth = limits.MaxDepth });
@@ -135,9 +172,13 @@ internal static class JsonBody
             return Check(Nullable.GetUnderlyingType(type) ?? type, field, isItem: false);
         }
 
-        private static string Subject(string? field, bool isItem) => field is null ? "The body" : isItem ? $"Each item of '{field}'" : $"'{field}'";
+        private static string Subject(string? field, bool isItem) =>
+            field is null ? "The body"
+            : isItem ? $"Each item of '{field}'"
+            : $"'{field}'";
 
-        private static string Names(IEnumerable<JsonPropertyInfo> fields) => string.Join(", ", fields.Select(field => field.Name));
+        private static string Names(IEnumerable<JsonPropertyInfo> fields) =>
+            string.Join(", ", fields.Select(field => field.Name));
 
         private Problem? Check(Type type, string? field, bool isItem)
         {
@@ -151,8 +192,8 @@ internal static class JsonBody
                 case JsonTypeInfoKind.Enumerable when token == JsonTokenType.StartArray:
                     return CheckItems(info.ElementType!, field);
                 case JsonTypeInfoKind.None when type == typeof(JsonElement):
-                    // A JsonElement field accepts any JSON value, and the handler checks the value's type. Decode strings now, so that invalid text throws here
-                    // and not in the handler.
+                    // A JsonElement field accepts any JSON value, and the handler checks the value's type. Decode
+                    // strings now, so that invalid text throws here and not in the handler.
                     _ = token == JsonTokenType.String ? _reader.GetString() : null;
                     _reader.Skip();
                     return null;
@@ -160,8 +201,12 @@ internal static class JsonBody
                     expected = Type.GetTypeCode(type) switch
                     {
                         TypeCode.Boolean => token is JsonTokenType.True or JsonTokenType.False ? null : "true or false",
-                        TypeCode.Int32 => token == JsonTokenType.Number && _reader.TryGetInt32(out _) ? null : "a whole number of at most 32 bits",
-                        TypeCode.Int64 => token == JsonTokenType.Number && _reader.TryGetInt64(out _) ? null : "a whole number of at most 64 bits",
+                        TypeCode.Int32 => token == JsonTokenType.Number && _reader.TryGetInt32(out _)
+                            ? null
+                            : "a whole number of at most 32 bits",
+                        TypeCode.Int64 => token == JsonTokenType.Number && _reader.TryGetInt64(out _)
+                            ? null
+                            : "a whole number of at most 64 bits",
                         TypeCode.Double => token == JsonTokenType.Number ? null : "a number",
                         _ => token == JsonTokenType.String ? null : "a string",
                     };
@@ -180,14 +225,22 @@ internal static class JsonBody
             while (_reader.Read() && _reader.TokenType == JsonTokenType.PropertyName)
             {
                 string name = _reader.GetString()!;
-                if ((info.ElementType ?? info.Properties.FirstOrDefault(known => known.Name == name)?.PropertyType) is not { } type)
+                if (
+                    (info.ElementType ?? info.Properties.FirstOrDefault(known => known.Name == name)?.PropertyType)
+                    is not { } type
+                )
                 {
-                    return Invalid($"{Subject(field, isItem)} cannot have '{Truncate(name)}'. Use {Names(info.Properties)}.");
+                    return Invalid(
+                        $"{Subject(field, isItem)} cannot have '{Truncate(name)}'. Use {Names(info.Properties)}."
+                    );
                 }
 
                 if (!names.Add(name))
                 {
-                    return new Problem(limits.RepeatedField ?? ProblemType.InvalidRequest, $"'{Truncate(name)}' appears twice.");
+                    return new Problem(
+                        limits.RepeatedField ?? ProblemType.InvalidRequest,
+                        $"'{Truncate(name)}' appears twice."
+                    );
                 }
 
                 if (Next(type, name) is { } problem)
@@ -196,8 +249,12 @@ internal static class JsonBody
                 }
             }
 
-            return info.Properties.FirstOrDefault(known => known.IsRequired && !names.Contains(known.Name)) is { } missing
-                ? Invalid($"'{missing.Name}' is missing. {Subject(field, isItem)} needs {Names(info.Properties.Where(known => known.IsRequired))}.") : null;
+            return
+                info.Properties.FirstOrDefault(known => known.IsRequired && !names.Contains(known.Name)) is { } missing
+                ? Invalid(
+                    $"'{missing.Name}' is missing. {Subject(field, isItem)} needs {Names(info.Properties.Where(known => known.IsRequired))}."
+                )
+                : null;
         }
 
         private Problem? CheckItems(Type type, string? field)
@@ -205,32 +262,46 @@ internal static class JsonBody
             Problem? problem = null;
             while (problem is null && _reader.Read() && _reader.TokenType != JsonTokenType.EndArray)
             {
-                problem = ++_items > limits.MaxItems
-                    ? Invalid($"The body may have {limits.MaxItems} {limits.Items} in all.") : Check(type, field, isItem: true);
+                problem =
+                    ++_items > limits.MaxItems
+                        ? Invalid($"The body may have {limits.MaxItems} {limits.Items} in all.")
+                        : Check(type, field, isItem: true);
             }
 
             return problem;
         }
     }
 
-    /// <summary>Reads a key or value as UTF-8 bytes, without decoding base64. Base64 is decoded after parsing, because the field that selects the encoding may
-    /// come later in the body.</summary>
+    /// <summary>
+    /// Reads a key or value as UTF-8 bytes, without decoding base64. Base64 is decoded after parsing, because the field
+    /// that selects the encoding may come later in the body.
+    /// </summary>
     private sealed class UndecodedBytesConverter : JsonConverter<ReadOnlyMemory<byte>>
     {
-        public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+        public override ReadOnlyMemory<byte> Read(
+            ref Utf8JsonReader reader,
+            Type typeToConvert,
+            JsonSerializerOptions options
+        )
         {
             byte[] bytes = new byte[reader.ValueSpan.Length];
             return bytes.AsMemory(0, reader.CopyString(bytes));
         }
 
-        public override void Write(Utf8JsonWriter writer, ReadOnlyMemory<byte> value, JsonSerializerOptions options) => writer.WriteStringValue(value.Span);
+        public override void Write(Utf8JsonWriter writer, ReadOnlyMemory<byte> value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(value.Span);
     }
 
     /// <summary>Writes times with <c>Z</c> instead of <c>+00:00</c>.</summary>
     private sealed class UtcTimeConverter : JsonConverter<DateTimeOffset>
     {
-        public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) => reader.GetDateTimeOffset();
+        public override DateTimeOffset Read(
+            ref Utf8JsonReader reader,
+            Type typeToConvert,
+            JsonSerializerOptions options
+        ) => reader.GetDateTimeOffset();
 
-        public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) => writer.WriteStringValue(value.UtcDateTime);
+        public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(value.UtcDateTime);
     }
 }

@@ -7,7 +7,10 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/kv</c>: parses a request and passes it on as a read, list or write.</summary>
 internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    private static readonly Problem NoKey = new(ProblemType.InvalidKey, "A PUT needs a key: /v1/kv/KEY, or /v1/kv?key64=BASE64URL.");
+    private static readonly Problem NoKey = new(
+        ProblemType.InvalidKey,
+        "A PUT needs a key: /v1/kv/KEY, or /v1/kv?key64=BASE64URL."
+    );
 
     private readonly KvReadHandler _reads = new(store, common);
     private readonly KvListHandler _lists = new(store, common);
@@ -16,20 +19,37 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Keys", "range", RequiredPermission.Keys).WithOwnQueryCheck();
-        RouteGroupBuilder key = routes.MapGroup("").WithMetricName("key").WithPolicy(policy => policy with { RunsInline = true });
+        RouteGroupBuilder key = routes
+            .MapGroup("")
+            .WithMetricName("key")
+            .WithPolicy(policy => policy with { RunsInline = true });
         key.MapGetAndHead("/v1/kv/{**key}", HandleAsync)
-            .Describe<Contracts.KvItem>("Read a key: its raw value, or the item with Accept: application/json", InPath(KeyQuery.Get), isRawByDefault: true);
-        key.MapPut("/v1/kv/{**key}", HandleAsync).WithBodyLimit(store.CheckValueAsync)
+            .Describe<Contracts.KvItem>(
+                "Read a key: its raw value, or the item with Accept: application/json",
+                InPath(KeyQuery.Get),
+                isRawByDefault: true
+            );
+        key.MapPut("/v1/kv/{**key}", HandleAsync)
+            .WithBodyLimit(store.CheckValueAsync)
             .Describe<Stream, PutKeyResponse>("Write a key", InPath(KeyQuery.Put));
-        key.MapDelete("/v1/kv/{**key}", HandleAsync)
-            .Describe<DeleteResponse>("Delete a key", InPath(KeyQuery.Delete));
+        key.MapDelete("/v1/kv/{**key}", HandleAsync).Describe<DeleteResponse>("Delete a key", InPath(KeyQuery.Delete));
 
-        routes.MapGetAndHead("/v1/kv", HandleAsync)
-            .Describe<ListResponse>("List a range, or read the key in the query", [.. KeyQuery.List.Rows.Union(KeyQuery.Get.Rows)]);
-        routes.MapPut("/v1/kv", HandleAsync).WithBodyLimit(store.CheckValueAsync)
+        routes
+            .MapGetAndHead("/v1/kv", HandleAsync)
+            .Describe<ListResponse>(
+                "List a range, or read the key in the query",
+                [.. KeyQuery.List.Rows.Union(KeyQuery.Get.Rows)]
+            );
+        routes
+            .MapPut("/v1/kv", HandleAsync)
+            .WithBodyLimit(store.CheckValueAsync)
             .Describe<Stream, PutKeyResponse>("Write the key in the query", KeyQuery.Put.Rows);
-        routes.MapDelete("/v1/kv", HandleAsync)
-            .Describe<DeleteResponse>("Delete a range, or the key in the query", [.. KeyQuery.DeleteRange.Rows, .. KeyQuery.Delete.Rows]);
+        routes
+            .MapDelete("/v1/kv", HandleAsync)
+            .Describe<DeleteResponse>(
+                "Delete a range, or the key in the query",
+                [.. KeyQuery.DeleteRange.Rows, .. KeyQuery.Delete.Rows]
+            );
 
         static Parameter[] InPath(KeyQuery query) => [.. query.Rows.Where(row => row != Parameters.Key)];
     }
@@ -65,7 +85,10 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
     private static Problem? CheckNoBody(HttpContext context)
     {
         string method = context.Request.Method;
-        if (!HttpMethods.IsPut(method) && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true })
+        if (
+            !HttpMethods.IsPut(method)
+            && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
+        )
         {
             return new Problem(ProblemType.InvalidRequest, $"A {method} here must not have a body.");
         }
@@ -92,11 +115,17 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
             return KeyQuery.Delete.CheckApplies(target);
         }
 
-        if (Parameters.Prefix.Of(target) is { Length: > 0 } || Parameters.Start.Of(target) is { Length: > 0 } || Parameters.End.IsIn(target))
+        if (
+            Parameters.Prefix.Of(target) is { Length: > 0 }
+            || Parameters.Start.Of(target) is { Length: > 0 }
+            || Parameters.End.IsIn(target)
+        )
         {
             return KeyQuery.DeleteRange.CheckApplies(target);
         }
 
-        return Parameter.Invalid("A DELETE of a range needs a 'prefix', 'start' or 'end' that is not empty. To delete every key, use start=%00.");
+        return Parameter.Invalid(
+            "A DELETE of a range needs a 'prefix', 'start' or 'end' that is not empty. To delete every key, use start=%00."
+        );
     }
 }

@@ -5,7 +5,9 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Lists a range, page by page with a cursor, or in one stream. All pages of a list show the same revision.</summary>
+/// <summary>
+/// Lists a range, page by page with a cursor, or in one stream. All pages of a list show the same revision.
+/// </summary>
 internal sealed class KvListHandler(KvService store, CommonHeaders common)
 {
     /// <summary>The maximum total size of the keys and values on one page, in bytes.</summary>
@@ -41,8 +43,10 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         {
             if (constraints.Revision is { } requested && requested != cursor.Revision)
             {
-                return new Problem(ProblemType.InvalidCursor,
-                    $"The cursor belongs to revision {cursor.Revision}, but the request asks for {requested}. Leave 'revision' out, or keep it as it was.");
+                return new Problem(
+                    ProblemType.InvalidCursor,
+                    $"The cursor belongs to revision {cursor.Revision}, but the request asks for {requested}. Leave 'revision' out, or keep it as it was."
+                );
             }
 
             constraints = constraints with { Revision = cursor.Revision, At = null, Continues = true };
@@ -64,22 +68,26 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         ApiRequest.Of(context).ListedRange = range;
         long revision = read.Revision;
         bool isStream = MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Ndjson);
-        RangeCursor items = read.Reader!.Read(new RangeQuery(range)
-        {
-            // Revision 0 means the empty store in this API, but the latest revision in a RangeQuery. If the client asks for revision 0, read revision 1, at
-            // which the store is also empty.
-            Revision = Math.Max(revision, 1),
-            Limit = (int?)Parameters.Limit.Of(target) ?? (isStream ? 0 : Parameters.MaxLimit),
-            IsDescending = reverse,
-            KeysOnly = keysOnly,
-        });
+        RangeCursor items = read.Reader!.Read(
+            new RangeQuery(range)
+            {
+                // Revision 0 means the empty store in this API, but the latest revision in a RangeQuery. If the client
+                // asks for revision 0, read revision 1, at which the store is also empty.
+                Revision = Math.Max(revision, 1),
+                Limit = (int?)Parameters.Limit.Of(target) ?? (isStream ? 0 : Parameters.MaxLimit),
+                IsDescending = reverse,
+                KeysOnly = keysOnly,
+            }
+        );
         common.Apply(context.Response, read.View!.Revision);
         if (countOnly)
         {
             return await CountAsync(context, items, revision);
         }
 
-        return await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
+        return await (
+            isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest)
+        );
     }
 
     private static async ValueTask<Problem?> CountAsync(HttpContext context, RangeCursor items, long revision)
@@ -100,7 +108,10 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         if (page.More)
         {
             writer.Write(",\"cursor\":"u8);
-            writer.WriteShortString(Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()), utf8: true);
+            writer.WriteShortString(
+                Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()),
+                utf8: true
+            );
         }
 
         writer.Write(",\"items\":"u8);
@@ -114,10 +125,19 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         writer.Write("}\n"u8);
     }
 
-    private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
+    private async ValueTask<Problem?> WritePageAsync(
+        HttpContext context,
+        KvRequest request,
+        RangeCursor items,
+        long revision,
+        ulong digest
+    )
     {
         PageBounds page = await items.MeasureAsync(context, MaxPageBytes);
-        if (await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page.LongestBytes, page.Items)) is { } refused)
+        if (
+            await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page.LongestBytes, page.Items)) is
+            { } refused
+        )
         {
             return refused;
         }
@@ -127,7 +147,11 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         WritePageHead(writer, page, revision, digest);
         bool utf8 = Parameters.IsUtf8(request.Target);
         IAsyncEnumerable<KvItem> listed = items.ItemsAsync(context.NextTimeSlice).Take(page.Items);
-        if (await context.Response.WriteListAsync(listed, item => writer.WriteItemAsync(item, items.Query.KeysOnly, utf8)))
+        if (
+            await context.Response.WriteListAsync(listed, item =>
+                writer.WriteItemAsync(item, items.Query.KeysOnly, utf8)
+            )
+        )
         {
             writer.Write("}"u8);
         }
@@ -135,12 +159,19 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         return null;
     }
 
-    /// <summary>Streams the whole range at one revision. If the reader expires during the stream, the last line reports the error.</summary>
+    /// <summary>
+    /// Streams the whole range at one revision. If the reader expires during the stream, the last line reports the
+    /// error.
+    /// </summary>
     private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);
         PageBounds all = await items.MeasureAsync(context);
-        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(all.LongestBytes, all.Items)) is { } refused)
+        if (
+            !isHead
+            && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(all.LongestBytes, all.Items))
+                is { } refused
+        )
         {
             return refused;
         }
@@ -151,7 +182,9 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         bool utf8 = Parameters.IsUtf8(request.Target);
         try
         {
-            await foreach (KvItem item in isHead ? AsyncEnumerable.Empty<KvItem>() : items.ItemsAsync(context.NextTimeSlice))
+            await foreach (
+                KvItem item in isHead ? AsyncEnumerable.Empty<KvItem>() : items.ItemsAsync(context.NextTimeSlice)
+            )
             {
                 bool isOpen = await writer.WriteItemAsync(item, items.Query.KeysOnly, utf8);
                 writer.Write("\n"u8);

@@ -41,20 +41,35 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
 
         KvView view = read.View!;
         long revision = read.Revision;
-        if (Find(request, read.Reader!, revision, match, out KvItem item, out int valueBytes, out Attribution attribution) is { } absent)
+        if (
+            Find(
+                request,
+                read.Reader!,
+                revision,
+                match,
+                out KvItem item,
+                out int valueBytes,
+                out Attribution attribution
+            ) is
+            { } absent
+        )
         {
             return absent;
         }
 
         if (valueBytes > SliceBytes)
         {
-            // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event loop.
+            // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event
+            // loop.
             await context.NextTimeSlice();
         }
 
         if (valueBytes > MemoryBudget.FreeBytes)
         {
-            Problem? overloaded = await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(valueBytes, items: 1));
+            Problem? overloaded = await store.Responses.HoldAsync(
+                context,
+                ResponseMemoryLimiter.BytesFor(valueBytes, items: 1)
+            );
             if (overloaded is not null)
             {
                 return overloaded;
@@ -84,23 +99,45 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
     {
         if (read.StalenessMs >= 0)
         {
-            response.Headers[StalenessHeader] = read.StalenessMs == ReadOutcome.UnknownAge
-                ? "unknown" : read.StalenessMs.ToString(CultureInfo.InvariantCulture);
+            response.Headers[StalenessHeader] =
+                read.StalenessMs == ReadOutcome.UnknownAge
+                    ? "unknown"
+                    : read.StalenessMs.ToString(CultureInfo.InvariantCulture);
         }
 
         return read.Problem;
     }
 
-    /// <summary>Looks up the key. If the value is longer than <see cref="MemoryBudget.FreeBytes"/>, the returned item omits the value.</summary>
+    /// <summary>
+    /// Looks up the key. If the value is longer than <see cref="MemoryBudget.FreeBytes"/>, the returned item omits the
+    /// value.
+    /// </summary>
     /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
     private static Problem? Find(
-        KvRequest request, KvReader reader, long revision, EntityTag match, out KvItem item, out int valueBytes, out Attribution attribution)
+        KvRequest request,
+        KvReader reader,
+        long revision,
+        EntityTag match,
+        out KvItem item,
+        out int valueBytes,
+        out Attribution attribution
+    )
     {
         KvView view = reader.View;
-        bool exists = reader.TryGet(request.Key.Span, revision, MemoryBudget.FreeBytes, out item, out valueBytes, out attribution);
+        bool exists = reader.TryGet(
+            request.Key.Span,
+            revision,
+            MemoryBudget.FreeBytes,
+            out item,
+            out valueBytes,
+            out attribution
+        );
         if (match.IsGiven && !match.Matches(item.ModRevision))
         {
-            return new Problem(ProblemType.ConditionFailed, exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist.")
+            return new Problem(
+                ProblemType.ConditionFailed,
+                exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist."
+            )
             {
                 CurrentRevision = item.ModRevision,
                 StoreRevision = view.Revision,
@@ -127,7 +164,8 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             return;
         }
 
-        // Last-Modified must not be later than Date (RFC 9110 §8.8.2.1). But the leader's clock may be ahead, and Kestrel's date is up to a second old.
+        // Last-Modified must not be later than Date (RFC 9110 §8.8.2.1). But the leader's clock may be ahead, and
+        // Kestrel's date is up to a second old.
         IHeaderDictionary headers = context.Response.Headers;
         DateTimeOffset now = DateTimeOffset.UtcNow;
         if (time > now.AddSeconds(-2))
@@ -135,7 +173,8 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             headers.Date = now.ToString("R", CultureInfo.InvariantCulture);
         }
 
-        // Without no-cache, browsers and proxies would guess from Last-Modified how long they may serve a stale value (RFC 9111 §4.2.2).
+        // Without no-cache, browsers and proxies would guess from Last-Modified how long they may serve a stale value
+        // (RFC 9111 §4.2.2).
         headers.LastModified = (time < now ? time : now).ToString("R", CultureInfo.InvariantCulture);
         headers.CacheControl = "no-cache";
         if (view.IsTimeInDoubt(revision))
@@ -144,11 +183,17 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         }
 
         // Every header slows small gets, and few callers want these. A caller asks for them with Prefer (RFC 7240).
-        if (context.Request.Headers.GetCommaSeparatedValues(Parameters.Prefer.Name).Contains("author", StringComparer.OrdinalIgnoreCase))
+        if (
+            context
+                .Request.Headers.GetCommaSeparatedValues(Parameters.Prefer.Name)
+                .Contains("author", StringComparer.OrdinalIgnoreCase)
+        )
         {
             Author author = view.AuthorOf(attribution);
             string kind = HistoryService.NameOf(author.Kind);
-            headers["RaftStore-Author"] = author.Kind is AuthorKind.User or AuthorKind.Token ? $"{kind}:{Uri.EscapeDataString(author.Name)}" : kind;
+            headers["RaftStore-Author"] = author.Kind is AuthorKind.User or AuthorKind.Token
+                ? $"{kind}:{Uri.EscapeDataString(author.Name)}"
+                : kind;
             headers["RaftStore-Time"] = Contracts.Moment.Format(time);
         }
     }
@@ -188,8 +233,9 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
 
         request.Received.ListedRange = KeyRange.Only(request.Key);
 
-        // Flush every slice. In a non-chunked response, Kestrel does not send bytes that are written after the last flush.
-        for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty;)
+        // Flush every slice. In a non-chunked response, Kestrel does not send bytes that are written after the last
+        // flush.
+        for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty; )
         {
             int length = Math.Min(rest.Length, SliceBytes);
             if (response.HasStarted)

@@ -31,7 +31,12 @@ internal readonly record struct KvRequest(ApiRequest Received, ReadOnlyMemory<by
 
         // The decoded key is never longer than the encoded one.
         byte[] buffer = new byte[Math.Min(target.EncodedKey.Length, Kv.HardLimits.MaxKeyBytes)];
-        KeyDecodeResult decoding = KeyCodec.DecodePercent(target.EncodedKey, plusIsSpace: false, buffer, out int length);
+        KeyDecodeResult decoding = KeyCodec.DecodePercent(
+            target.EncodedKey,
+            plusIsSpace: false,
+            buffer,
+            out int length
+        );
         if (Parameters.Key.Complaint(decoding, length) is { } complaint)
         {
             return new Problem(ProblemType.InvalidKey, $"The key in the path {complaint}");
@@ -40,7 +45,10 @@ internal readonly record struct KvRequest(ApiRequest Received, ReadOnlyMemory<by
         key = buffer.AsMemory(0, length);
         if (key.Span.Contains((byte)0))
         {
-            return new Problem(ProblemType.InvalidKey, "A key with a zero byte cannot be in the path. Use ?key64= with the key in base64url.");
+            return new Problem(
+                ProblemType.InvalidKey,
+                "A key with a zero byte cannot be in the path. Use ?key64= with the key in base64url."
+            );
         }
 
         return null;

@@ -23,8 +23,10 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         string coding = context.Request.Headers.ContentEncoding.ToString();
         if (coding.Length > 0 && !coding.Equals("identity", StringComparison.OrdinalIgnoreCase))
         {
-            return new Problem(ProblemType.UnsupportedMediaType,
-                $"The store does not record the Content-Encoding {coding}. Send the value without an encoding.");
+            return new Problem(
+                ProblemType.UnsupportedMediaType,
+                $"The store does not record the Content-Encoding {coding}. Send the value without an encoding."
+            );
         }
 
         request.Received.Audit?.Lease = Parameters.Lease.Of(request.Target) ?? 0;
@@ -37,7 +39,13 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
             }
 
             // The command is encoded at once, so the buffer is free during the wait.
-            PutCommand put = new(request.Key.Span, value.Bytes.Span, condition, WantsPrevious(request), LeaseOf(request.Target));
+            PutCommand put = new(
+                request.Key.Span,
+                value.Bytes.Span,
+                condition,
+                WantsPrevious(request),
+                LeaseOf(request.Target)
+            );
             writing = store.WriteAsync(request.Call, put, ResumeFor(request));
         }
 
@@ -67,14 +75,18 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
             return conditional;
         }
 
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new DeleteRangeCommand(KeyQuery.RangeOf(request.Target)));
+        ChangeOutcome outcome = await store.WriteAsync(
+            request.Call,
+            new DeleteRangeCommand(KeyQuery.RangeOf(request.Target))
+        );
         return await RespondAsync(context.Response, outcome, request, "deleted", outcome.Result.Deleted);
     }
 
     private static bool WantsPrevious(KvRequest request) => Parameters.Previous.IsSet(request.Target);
 
     /// <summary>A response with the previous value may be long, so it is written on the thread pool.</summary>
-    private static ContinuationThread ResumeFor(KvRequest request) => WantsPrevious(request) ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop;
+    private static ContinuationThread ResumeFor(KvRequest request) =>
+        WantsPrevious(request) ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop;
 
     private static LeaseBinding LeaseOf(RequestTarget target)
     {
@@ -86,9 +98,17 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         return Parameters.Lease.Of(target) is { } id ? LeaseBinding.Of(id) : LeaseBinding.None;
     }
 
-    /// <summary>Responds with the revision, one more number, and the previous item if the caller asked for it.</summary>
+    /// <summary>
+    /// Responds with the revision, one more number, and the previous item if the caller asked for it.
+    /// </summary>
     /// <returns>The error to respond with instead, or null.</returns>
-    private async ValueTask<Problem?> RespondAsync(HttpResponse response, ChangeOutcome outcome, KvRequest request, string name, long number)
+    private async ValueTask<Problem?> RespondAsync(
+        HttpResponse response,
+        ChangeOutcome outcome,
+        KvRequest request,
+        string name,
+        long number
+    )
     {
         if (outcome.Problem is { } refused)
         {
@@ -98,7 +118,12 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         common.Apply(response, outcome.Result.Revision);
         response.ContentType = MediaTypes.Json;
         Span<byte> start = stackalloc byte[MaxShortBytes];
-        Utf8.TryWrite(start, CultureInfo.InvariantCulture, $$"""{"revision":{{outcome.Result.Revision}},"{{name}}":{{number}}""", out int length);
+        Utf8.TryWrite(
+            start,
+            CultureInfo.InvariantCulture,
+            $$"""{"revision":{{outcome.Result.Revision}},"{{name}}":{{number}}""",
+            out int length
+        );
         if (!WantsPrevious(request))
         {
             response.ContentLength = length + 1;

@@ -30,7 +30,9 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     private const int MaxKeyBytes = WholeKeyBytes + 16;
     private const int MaxTextLength = (HeadBytes + MaxKeyBytes + ChecksumBytes + 2) / 3 * 4;
 
-    /// <summary>A digest of the query that a cursor belongs to: range, direction, and whether values are included.</summary>
+    /// <summary>
+    /// A digest of the query that a cursor belongs to: range, direction, and whether values are included.
+    /// </summary>
     public static ulong Digest(KeyRange range, bool reverse, bool keysOnly)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -57,7 +59,10 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), Revision);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(9), QueryDigest);
         key.CopyTo(bytes.AsSpan(HeadBytes));
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(bytes.Length - ChecksumBytes), Crc32C.Compute(bytes.AsSpan(0, bytes.Length - ChecksumBytes)));
+        BinaryPrimitives.WriteUInt32LittleEndian(
+            bytes.AsSpan(bytes.Length - ChecksumBytes),
+            Crc32C.Compute(bytes.AsSpan(0, bytes.Length - ChecksumBytes))
+        );
         return Base64Url.EncodeToString(bytes);
     }
 
@@ -67,27 +72,38 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     {
         cursor = default;
         byte[] bytes = new byte[HeadBytes + MaxKeyBytes + ChecksumBytes];
-        if (text.Length > MaxTextLength
+        if (
+            text.Length > MaxTextLength
             || KeyCodec.DecodeBase64(text, bytes, out int length) != KeyDecodeResult.Done
             || length <= HeadBytes + ChecksumBytes
             || bytes[0] != Version
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(length - ChecksumBytes)) != Crc32C.Compute(bytes.AsSpan(0, length - ChecksumBytes)))
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(length - ChecksumBytes))
+                != Crc32C.Compute(bytes.AsSpan(0, length - ChecksumBytes))
+        )
         {
-            return new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Use it exactly as the last page gave it, or start again without it.");
+            return new Problem(
+                ProblemType.InvalidCursor,
+                "The cursor is damaged. Use it exactly as the last page gave it, or start again without it."
+            );
         }
 
         cursor = new ListCursor(
             BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(1)),
             BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(9)),
-            bytes.AsMemory(HeadBytes, length - HeadBytes - ChecksumBytes));
+            bytes.AsMemory(HeadBytes, length - HeadBytes - ChecksumBytes)
+        );
         return cursor.QueryDigest == queryDigest && cursor.Revision >= 0
             ? null
-            : new Problem(ProblemType.InvalidCursor,
-                "The cursor belongs to another query. Keep bounds, reverse and keys_only as they were, or start again without it.");
+            : new Problem(
+                ProblemType.InvalidCursor,
+                "The cursor belongs to another query. Keep bounds, reverse and keys_only as they were, or start again without it."
+            );
     }
 
-    /// <summary>Returns a copy of this cursor that has the complete last key. If the key was shortened to fit into a URL, the full key is looked up in the
-    /// store.</summary>
+    /// <summary>
+    /// Returns a copy of this cursor that has the complete last key. If the key was shortened to fit into a URL, the
+    /// full key is looked up in the store.
+    /// </summary>
     /// <param name="range">The key range being listed.</param>
     public async ValueTask<ListCursor> ResolveAsync(KvReader reader, KeyRange range, HttpContext context)
     {
@@ -118,9 +134,12 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         }
 
         // The range of one key ends at the next key in byte order.
-        return range with { Start = KeyRange.Only(LastKey).End!.Value };
+        return range with
+        {
+            Start = KeyRange.Only(LastKey).End!.Value,
+        };
     }
 
-    private static ReadOnlySpan<byte> Shorten(ReadOnlySpan<byte> key)
-        => key.Length <= WholeKeyBytes ? key : (byte[])[.. key[..WholeKeyBytes], .. XxHash128.Hash(key)];
+    private static ReadOnlySpan<byte> Shorten(ReadOnlySpan<byte> key) =>
+        key.Length <= WholeKeyBytes ? key : (byte[])[.. key[..WholeKeyBytes], .. XxHash128.Hash(key)];
 }

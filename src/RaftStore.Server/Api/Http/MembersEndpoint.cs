@@ -5,35 +5,50 @@ using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>/v1/cluster/members</c> and <c>/v1/cluster/transfer</c>: changes members, and transfers leadership.</summary>
+/// <summary>
+/// <c>/v1/cluster/members</c> and <c>/v1/cluster/transfer</c>: changes members, and transfers leadership.
+/// </summary>
 internal sealed class MembersEndpoint(NodeService host, MemberService members, BodyReader bodies, CommonHeaders common)
 {
     private const string MemberPrefix = "/v1/cluster/members/";
 
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members).RequireNodeState(RequiredNodeState.Running);
-        routes.MapPost("/v1/cluster/members", AddAsync)
+        RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members)
+            .RequireNodeState(RequiredNodeState.Running);
+        routes
+            .MapPost("/v1/cluster/members", AddAsync)
             .Describe<AddMemberRequest, MemberChangeResponse>("Add a member as a learner", [Parameters.Force]);
-        routes.MapPatch("/v1/cluster/members/{member}", ChangeAsync)
+        routes
+            .MapPatch("/v1/cluster/members/{member}", ChangeAsync)
             .Describe<UpdateMemberRequest, MemberChangeResponse>("Change a member's addresses", [Parameters.Force]);
-        routes.MapDelete("/v1/cluster/members/{member}", ChangeAsync)
+        routes
+            .MapDelete("/v1/cluster/members/{member}", ChangeAsync)
             .Describe<MemberChangeResponse>("Remove a member", [Parameters.Force]);
-        routes.MapPost("/v1/cluster/members/{member}/promote", PromoteAsync)
+        routes
+            .MapPost("/v1/cluster/members/{member}/promote", PromoteAsync)
             .Describe<MemberChangeResponse>("Promote a learner to a voter", [Parameters.Force]);
-        routes.MapPost("/v1/cluster/members/{member}/replace", ReplaceAsync)
-            .Describe<AddMemberRequest, MemberChangeResponse>("Replace a member in one joint change", [Parameters.Force]);
-        routes.MapPost<TransferLeadershipRequest>("/v1/cluster/transfer", TransferAsync).WithMetricName("transfer")
+        routes
+            .MapPost("/v1/cluster/members/{member}/replace", ReplaceAsync)
+            .Describe<AddMemberRequest, MemberChangeResponse>(
+                "Replace a member in one joint change",
+                [Parameters.Force]
+            );
+        routes
+            .MapPost<TransferLeadershipRequest>("/v1/cluster/transfer", TransferAsync)
+            .WithMetricName("transfer")
             .Describe<TransferLeadershipRequest, TransferLeadershipResponse>("Transfer leadership");
     }
 
     /// <summary>Adds a member.</summary>
-    private ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request) => AddAsync(context, request, NodeId.None);
+    private ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request) =>
+        AddAsync(context, request, NodeId.None);
 
     /// <summary>Replaces a voter with a new member.</summary>
-    private ValueTask<Problem?> ReplaceAsync(HttpContext context, ApiRequest request)
-        => members.Find(MemberIn(request.Target), out NodeId id, meansVoter: true) is { } unknown
-            ? ValueTask.FromResult<Problem?>(unknown) : AddAsync(context, request, id);
+    private ValueTask<Problem?> ReplaceAsync(HttpContext context, ApiRequest request) =>
+        members.Find(MemberIn(request.Target), out NodeId id, meansVoter: true) is { } unknown
+            ? ValueTask.FromResult<Problem?>(unknown)
+            : AddAsync(context, request, id);
 
     /// <summary>Changes a member's addresses, or removes it.</summary>
     private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request)
@@ -42,12 +57,18 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         NodeId id = NodeId.None;
         if (HttpMethods.IsDelete(context.Request.Method))
         {
-            return members.Find(MemberIn(request.Target), out id) ?? Respond(context, await members.RemoveAsync(request.Call, id, force));
+            return members.Find(MemberIn(request.Target), out id)
+                ?? Respond(context, await members.RemoveAsync(request.Call, id, force));
         }
 
-        (UpdateMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<UpdateMemberRequest>(context, request);
+        (UpdateMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<UpdateMemberRequest>(
+            context,
+            request
+        );
         string? peer = null;
-        return invalid ?? MembersJson.ValidateAddresses(body.Peer, body.Client, out peer) ?? members.Find(MemberIn(request.Target), out id)
+        return invalid
+            ?? MembersJson.ValidateAddresses(body.Peer, body.Client, out peer)
+            ?? members.Find(MemberIn(request.Target), out id)
             ?? Respond(context, await members.MoveAsync(request.Call, id, peer, body.Client, force));
     }
 
@@ -57,7 +78,11 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         ?? Respond(context, await members.PromoteAsync(request.Call, id, Parameters.Force.IsSet(request.Target)));
 
     /// <summary>Handles <c>POST /v1/cluster/transfer</c>.</summary>
-    private async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request, TransferLeadershipRequest body)
+    private async ValueTask<Problem?> TransferAsync(
+        HttpContext context,
+        ApiRequest request,
+        TransferLeadershipRequest body
+    )
     {
         NodeId to = NodeId.None;
         if (body.To is not null && members.Find(body.To, out to) is { } refused)
@@ -71,7 +96,9 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return outcome.Problem;
         }
 
-        string? leader = outcome.Members.Find(outcome.Outcome.Result == AdminResult.Unchanged ? to : outcome.Outcome.Member)?.Name;
+        string? leader = outcome
+            .Members.Find(outcome.Outcome.Result == AdminResult.Unchanged ? to : outcome.Outcome.Member)
+            ?.Name;
         return common.WriteJson(context.Response, new TransferLeadershipResponse(leader));
     }
 
@@ -91,5 +118,11 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
 
     private Problem? Respond(HttpContext context, MemberChangeOutcome outcome) =>
         outcome.Problem
-        ?? common.WriteJson(context.Response, MembersJson.From(host.Cluster, outcome.Members, outcome.Outcome.Member) with { Warning = outcome.Warning });
+        ?? common.WriteJson(
+            context.Response,
+            MembersJson.From(host.Cluster, outcome.Members, outcome.Outcome.Member) with
+            {
+                Warning = outcome.Warning,
+            }
+        );
 }

@@ -3,7 +3,9 @@ using RaftStore.Server.Telemetry;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>GET /metrics</c>: the server's instruments, for Prometheus. <c>docs/reference/metrics.md</c> lists them.</summary>
+/// <summary>
+/// <c>GET /metrics</c>: the server's instruments, for Prometheus. <c>docs/reference/metrics.md</c> lists them.
+/// </summary>
 internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders common)
 {
     public void Map(IEndpointRouteBuilder app)
@@ -16,7 +18,11 @@ internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders
     private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);
-        FixedLengthBody.Write(context.Response, PrometheusExporter.MediaType, Encoding.UTF8.GetBytes(exporter.Scrape()));
+        FixedLengthBody.Write(
+            context.Response,
+            PrometheusExporter.MediaType,
+            Encoding.UTF8.GetBytes(exporter.Scrape())
+        );
         return default;
     }
 }

@@ -12,7 +12,10 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>GET /openapi.json</c>: describes every endpoint that has an <see cref="OperationDescription"/>. The document is built on first use.</summary>
+/// <summary>
+/// <c>GET /openapi.json</c>: describes every endpoint that has an <see cref="OperationDescription"/>. The document is
+/// built on first use.
+/// </summary>
 internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders common)
 {
     private const string DocumentName = "v1";
@@ -21,17 +24,30 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 #pragma warning disable VSTHRD011, VSTHRD003 // These rules prevent deadlocks on a main thread, and the server has none.
     private readonly Lazy<Task<byte[]>> _document = new(() => BuildAsync(services));
 
-    /// <summary>Registers the generator. Schemas come from <see cref="ApiJson"/>, without reflection. Only the API's own types get named schemas.</summary>
-    public static void AddServices(IServiceCollection services) => services
-        .AddSingleton<IApiDescriptionProvider, OpenApiDescriptionProvider>()
-        .ConfigureHttpJsonOptions(json =>
-            (json.SerializerOptions.TypeInfoResolver, json.SerializerOptions.NumberHandling) = (ApiJson.Default, JsonNumberHandling.Strict))
-        .AddOpenApi(DocumentName, options => options.AddOperationTransformer(CompleteOperationAsync).CreateSchemaReferenceId = type =>
-            type.Type.Assembly == typeof(ApiJson).Assembly ? OpenApiOptions.CreateDefaultSchemaReferenceId(type) : null);
+    /// <summary>
+    /// Registers the generator. Schemas come from <see cref="ApiJson"/>, without reflection. Only the API's own types
+    /// get named schemas.
+    /// </summary>
+    public static void AddServices(IServiceCollection services) =>
+        services
+            .AddSingleton<IApiDescriptionProvider, OpenApiDescriptionProvider>()
+            .ConfigureHttpJsonOptions(json =>
+                (json.SerializerOptions.TypeInfoResolver, json.SerializerOptions.NumberHandling) = (
+                    ApiJson.Default,
+                    JsonNumberHandling.Strict
+                )
+            )
+            .AddOpenApi(DocumentName, options =>
+                options.AddOperationTransformer(CompleteOperationAsync).CreateSchemaReferenceId = type =>
+                    type.Type.Assembly == typeof(ApiJson).Assembly
+                        ? OpenApiOptions.CreateDefaultSchemaReferenceId(type)
+                        : null
+            );
 
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Help", "openapi", RequiredPermission.Authenticated).RequireNodeState(RequiredNodeState.None);
+        RouteGroupBuilder routes = app.MapApiGroup("Help", "openapi", RequiredPermission.Authenticated)
+            .RequireNodeState(RequiredNodeState.None);
         routes.MapGetAndHead("/openapi.json", GetAsync);
     }
 
@@ -47,47 +63,87 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 
     private static async Task<byte[]> BuildAsync(IServiceProvider services)
     {
-        OpenApiDocument document = await services.GetRequiredKeyedService<IOpenApiDocumentProvider>(DocumentName).GetOpenApiDocumentAsync();
+        OpenApiDocument document = await services
+            .GetRequiredKeyedService<IOpenApiDocumentProvider>(DocumentName)
+            .GetOpenApiDocumentAsync();
         document.Info = new OpenApiInfo { Title = "RaftStore", Version = ServerVersion.Text };
-        document.Security = [[]];
+        document.Security =
+        [
+            [],
+        ];
         foreach (string scheme in new[] { "bearer", "basic" })
         {
-            document.AddComponent<IOpenApiSecurityScheme>(scheme, new OpenApiSecurityScheme { Type = SecuritySchemeType.Http, Scheme = scheme });
-            document.Security.Add(new OpenApiSecurityRequirement { [new OpenApiSecuritySchemeReference(scheme, document)] = [] });
+            document.AddComponent<IOpenApiSecurityScheme>(
+                scheme,
+                new OpenApiSecurityScheme { Type = SecuritySchemeType.Http, Scheme = scheme }
+            );
+            document.Security.Add(
+                new OpenApiSecurityRequirement { [new OpenApiSecuritySchemeReference(scheme, document)] = [] }
+            );
         }
 
         return Encoding.UTF8.GetBytes(await document.SerializeAsJsonAsync(OpenApiSpecVersion.OpenApi3_1));
     }
 
     /// <summary>Adds the parameters and raw bodies, which have no JSON schema.</summary>
-    private static Task CompleteOperationAsync(OpenApiOperation operation, OpenApiOperationTransformerContext context, CancellationToken cancellationToken)
+    private static Task CompleteOperationAsync(
+        OpenApiOperation operation,
+        OpenApiOperationTransformerContext context,
+        CancellationToken cancellationToken
+    )
     {
         IList<object> metadata = context.Description.ActionDescriptor.EndpointMetadata;
-        (OperationDescription described, EndpointPolicy policy) = (metadata.OfType<OperationDescription>().Single(), metadata.OfType<EndpointPolicy>().Last());
+        (OperationDescription described, EndpointPolicy policy) = (
+            metadata.OfType<OperationDescription>().Single(),
+            metadata.OfType<EndpointPolicy>().Last()
+        );
         string method = context.Description.HttpMethod!;
         List<Parameter> rows = [.. policy.Parameters!];
         rows.AddRange(policy.NodeState >= RequiredNodeState.Running ? [Parameters.Redirect] : []);
         rows.AddRange(WriteGuardMiddleware.AppliesTo(method, policy.Permission!.Value) ? Parameters.WriteGuards : []);
 
         // Client generators name their methods after the id, such as getKvByKey.
-        operation.OperationId = method.ToLowerInvariant() + string.Concat(context.Description.RelativePath!.Split('/').Skip(1)
-            .SelectMany(part => part.StartsWith('{') ? ["By", part.Trim('{', '*', '}')] : part.Split('-'))
-            .Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
+        operation.OperationId =
+            method.ToLowerInvariant()
+            + string.Concat(
+                context
+                    .Description.RelativePath!.Split('/')
+                    .Skip(1)
+                    .SelectMany(part => part.StartsWith('{') ? ["By", part.Trim('{', '*', '}')] : part.Split('-'))
+                    .Select(word => char.ToUpperInvariant(word[0]) + word[1..])
+            );
         operation.Summary = described.Summary;
         operation.Parameters =
         [
-            .. RoutePatternFactory.Parse(context.Description.RelativePath!).Parameters.Select(part => new OpenApiParameter
-            {
-                Name = part.Name, In = ParameterLocation.Path, Required = true, Schema = new OpenApiSchema { Type = JsonSchemaType.String },
-            }),
-            .. rows.SelectMany(row => row is BytesParameter bytes
-                ? [Describe(row, row.Name, row.Description), Describe(row, bytes.Base64Name, $"The {row.Name}, in base64url.")]
-                : new[] { Describe(row, row.Name, row.Description) }),
+            .. RoutePatternFactory
+                .Parse(context.Description.RelativePath!)
+                .Parameters.Select(part => new OpenApiParameter
+                {
+                    Name = part.Name,
+                    In = ParameterLocation.Path,
+                    Required = true,
+                    Schema = new OpenApiSchema { Type = JsonSchemaType.String },
+                }),
+            .. rows.SelectMany(row =>
+                row is BytesParameter bytes
+                    ?
+                    [
+                        Describe(row, row.Name, row.Description),
+                        Describe(row, bytes.Base64Name, $"The {row.Name}, in base64url."),
+                    ]
+                    : new[] { Describe(row, row.Name, row.Description) }
+            ),
         ];
-        OpenApiMediaType binary = new() { Schema = new OpenApiSchema { Type = JsonSchemaType.String, Format = "binary" } };
+        OpenApiMediaType binary = new()
+        {
+            Schema = new OpenApiSchema { Type = JsonSchemaType.String, Format = "binary" },
+        };
         if (described.Request == typeof(Stream))
         {
-            operation.RequestBody = new OpenApiRequestBody { Content = new Dictionary<string, OpenApiMediaType> { [Octets] = binary } };
+            operation.RequestBody = new OpenApiRequestBody
+            {
+                Content = new Dictionary<string, OpenApiMediaType> { [Octets] = binary },
+            };
         }
 
         if (described.HasRawResponse && !HttpMethods.IsHead(method))
@@ -98,21 +154,27 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         return Task.CompletedTask;
     }
 
-    private static OpenApiParameter Describe(Parameter row, string name, string description) => new()
-    {
-        Name = name,
-        In = row is HeaderParameter ? ParameterLocation.Header : ParameterLocation.Query,
-        Description = description,
-        Schema = new OpenApiSchema
+    private static OpenApiParameter Describe(Parameter row, string name, string description) =>
+        new()
         {
-            Type = row.Type,
-            Enum = row.Choices?.Select(choice => (JsonNode)choice).ToList(),
-            Minimum = row.Range?.Min.ToString(CultureInfo.InvariantCulture),
-            Maximum = row.Range is { Max: < long.MaxValue and long max } ? max.ToString(CultureInfo.InvariantCulture) : null,
-        },
-    };
+            Name = name,
+            In = row is HeaderParameter ? ParameterLocation.Header : ParameterLocation.Query,
+            Description = description,
+            Schema = new OpenApiSchema
+            {
+                Type = row.Type,
+                Enum = row.Choices?.Select(choice => (JsonNode)choice).ToList(),
+                Minimum = row.Range?.Min.ToString(CultureInfo.InvariantCulture),
+                Maximum = row.Range is { Max: < long.MaxValue and long max }
+                    ? max.ToString(CultureInfo.InvariantCulture)
+                    : null,
+            },
+        };
 
-    /// <summary>Describes the endpoints to the OpenAPI generator, which cannot infer body types because handlers read and write bodies directly.</summary>
+    /// <summary>
+    /// Describes the endpoints to the OpenAPI generator, which cannot infer body types because handlers read and write
+    /// bodies directly.
+    /// </summary>
     private sealed class OpenApiDescriptionProvider(EndpointDataSource endpoints) : IApiDescriptionProvider
     {
         public int Order => 0;
@@ -131,9 +193,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
             }
         }
 
-        public void OnProvidersExecuted(ApiDescriptionProviderContext context)
-        {
-        }
+        public void OnProvidersExecuted(ApiDescriptionProviderContext context) { }
 
         private static ApiDescription Describe(RouteEndpoint endpoint, string method, OperationDescription described)
         {
@@ -145,35 +205,63 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
             };
             if (described.Request is { } request && request != typeof(Stream))
             {
-                api.ParameterDescriptions.Add(new ApiParameterDescription { Name = "body", Source = BindingSource.Body, Type = request, IsRequired = true });
+                api.ParameterDescriptions.Add(
+                    new ApiParameterDescription
+                    {
+                        Name = "body",
+                        Source = BindingSource.Body,
+                        Type = request,
+                        IsRequired = true,
+                    }
+                );
                 api.SupportedRequestFormats.Add(new ApiRequestFormat { MediaType = MediaTypes.Json });
             }
 
             bool isHead = HttpMethods.IsHead(method);
-            api.SupportedResponseTypes.Add(Response(isHead || described.Response == typeof(Stream) ? null : described.Response, described.MediaType));
-            api.SupportedResponseTypes.Add(Response(isHead ? null : typeof(ProblemResponse), MediaTypeNames.Application.ProblemJson, isError: true));
+            api.SupportedResponseTypes.Add(
+                Response(
+                    isHead || described.Response == typeof(Stream) ? null : described.Response,
+                    described.MediaType
+                )
+            );
+            api.SupportedResponseTypes.Add(
+                Response(isHead ? null : typeof(ProblemResponse), MediaTypeNames.Application.ProblemJson, isError: true)
+            );
             return api;
         }
 
-        private static ApiResponseType Response(Type? body, string mediaType, bool isError = false) => new()
-        {
-            StatusCode = StatusCodes.Status200OK,
-            IsDefaultResponse = isError,
-            Description = isError ? "An error (RFC 9457)." : "OK",
-            Type = body,
-            ApiResponseFormats = body is null ? [] : [new ApiResponseFormat { MediaType = mediaType }],
-        };
+        private static ApiResponseType Response(Type? body, string mediaType, bool isError = false) =>
+            new()
+            {
+                StatusCode = StatusCodes.Status200OK,
+                IsDefaultResponse = isError,
+                Description = isError ? "An error (RFC 9457)." : "OK",
+                Type = body,
+                ApiResponseFormats = body is null ? [] : [new ApiResponseFormat { MediaType = mediaType }],
+            };
     }
 }
 
 /// <summary>Endpoint metadata for the OpenAPI document.</summary>
-/// <param name="Request">The type of the request body: a type registered in <see cref="ApiJson"/>, <see cref="Stream"/> for raw bytes, or null for no
-/// body.</param>
-/// <param name="Response">The type of the response body: a type registered in <see cref="ApiJson"/>, or <see cref="Stream"/> for raw bytes.</param>
+/// <param name="Request">
+/// The type of the request body: a type registered in <see cref="ApiJson"/>, <see cref="Stream"/> for raw bytes, or
+/// null for no body.
+/// </param>
+/// <param name="Response">
+/// The type of the response body: a type registered in <see cref="ApiJson"/>, or <see cref="Stream"/> for raw bytes.
+/// </param>
 /// <param name="HasRawResponse">True if the response is raw bytes, always or by default.</param>
-internal sealed record OperationDescription(string Summary, Type? Request, Type Response, string MediaType, bool HasRawResponse);
+internal sealed record OperationDescription(
+    string Summary,
+    Type? Request,
+    Type Response,
+    string MediaType,
+    bool HasRawResponse
+);
 
-/// <summary>Adds an <see cref="OperationDescription"/> to an endpoint, and sets its <see cref="EndpointPolicy.Parameters"/>.</summary>
+/// <summary>
+/// Adds an <see cref="OperationDescription"/> to an endpoint, and sets its <see cref="EndpointPolicy.Parameters"/>.
+/// </summary>
 internal static class OperationDescriptionExtensions
 {
     /// <summary>Describes an operation without a request body.</summary>
@@ -183,13 +271,41 @@ internal static class OperationDescriptionExtensions
         string summary,
         Parameter[]? parameters = null,
         string mediaType = MediaTypes.Json,
-        bool isRawByDefault = false) =>
-        Add(endpoint, parameters, new OperationDescription(summary, null, typeof(TResponse), mediaType, isRawByDefault || typeof(TResponse) == typeof(Stream)));
+        bool isRawByDefault = false
+    ) =>
+        Add(
+            endpoint,
+            parameters,
+            new OperationDescription(
+                summary,
+                null,
+                typeof(TResponse),
+                mediaType,
+                isRawByDefault || typeof(TResponse) == typeof(Stream)
+            )
+        );
 
     /// <summary>Describes an operation with a request body.</summary>
-    public static void Describe<TRequest, TResponse>(this IEndpointConventionBuilder endpoint, string summary, Parameter[]? parameters = null) =>
-        Add(endpoint, parameters, new OperationDescription(summary, typeof(TRequest), typeof(TResponse), MediaTypes.Json, HasRawResponse: false));
+    public static void Describe<TRequest, TResponse>(
+        this IEndpointConventionBuilder endpoint,
+        string summary,
+        Parameter[]? parameters = null
+    ) =>
+        Add(
+            endpoint,
+            parameters,
+            new OperationDescription(
+                summary,
+                typeof(TRequest),
+                typeof(TResponse),
+                MediaTypes.Json,
+                HasRawResponse: false
+            )
+        );
 
-    private static void Add(IEndpointConventionBuilder endpoint, Parameter[]? parameters, OperationDescription description) =>
-        endpoint.WithMetadata(description).WithPolicy(policy => policy with { Parameters = parameters ?? [] });
+    private static void Add(
+        IEndpointConventionBuilder endpoint,
+        Parameter[]? parameters,
+        OperationDescription description
+    ) => endpoint.WithMetadata(description).WithPolicy(policy => policy with { Parameters = parameters ?? [] });
 }

@@ -7,8 +7,10 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Writes JSON directly into a response, without intermediate objects, strings or copies.</summary>
 internal static class RawJsonWriter
 {
-    /// <summary>How many bytes are written at a time. The slice size is a multiple of three, so that base64 pads only the last slice. Slices are small, because
-    /// one escaped slice stays in memory while a slow client reads.</summary>
+    /// <summary>
+    /// How many bytes are written at a time. The slice size is a multiple of three, so that base64 pads only the last
+    /// slice. Slices are small, because one escaped slice stays in memory while a slow client reads.
+    /// </summary>
     private const int SliceBytes = 12 << 10;
 
     /// <summary>The maximum length of one byte after JSON escaping, as in <c>\u0000</c>.</summary>
@@ -16,8 +18,10 @@ internal static class RawJsonWriter
 
     private const int EscapeSliceBytes = BlockBytes / EscapeFactor;
 
-    /// <summary>How many bytes fit into a 4,096-byte Kestrel buffer, leaving space for chunk framing. For a larger write, Kestrel would need an 8 KiB
-    /// buffer.</summary>
+    /// <summary>
+    /// How many bytes fit into a 4,096-byte Kestrel buffer, leaving space for chunk framing. For a larger write,
+    /// Kestrel would need an 8 KiB buffer.
+    /// </summary>
     private const int BlockBytes = 4000;
 
     /// <summary>Escapes only what JSON requires: the response is never embedded in HTML.</summary>
@@ -51,9 +55,15 @@ internal static class RawJsonWriter
         writer.Write("\""u8);
     }
 
-    /// <summary>Writes any number of bytes as a JSON string, either in base64 or as UTF-8 text, and flushes between slices.</summary>
+    /// <summary>
+    /// Writes any number of bytes as a JSON string, either in base64 or as UTF-8 text, and flushes between slices.
+    /// </summary>
     /// <returns>False if the client has disconnected.</returns>
-    public static async ValueTask<bool> WriteLongStringAsync(this PipeWriter writer, ReadOnlyMemory<byte> bytes, bool utf8)
+    public static async ValueTask<bool> WriteLongStringAsync(
+        this PipeWriter writer,
+        ReadOnlyMemory<byte> bytes,
+        bool utf8
+    )
     {
         writer.Write("\""u8);
         while (!bytes.IsEmpty)
@@ -80,10 +90,16 @@ internal static class RawJsonWriter
         return true;
     }
 
-    /// <summary>Streams a JSON array of any length. Whenever enough is written, it is sent and other requests get a turn.</summary>
+    /// <summary>
+    /// Streams a JSON array of any length. Whenever enough is written, it is sent and other requests get a turn.
+    /// </summary>
     /// <param name="writeItem">Writes one element, and returns false if the client has disconnected.</param>
     /// <returns>False if the client has disconnected.</returns>
-    public static async ValueTask<bool> WriteListAsync<T>(this HttpResponse response, IAsyncEnumerable<T> items, Func<T, ValueTask<bool>> writeItem)
+    public static async ValueTask<bool> WriteListAsync<T>(
+        this HttpResponse response,
+        IAsyncEnumerable<T> items,
+        Func<T, ValueTask<bool>> writeItem
+    )
     {
         PipeWriter writer = response.BodyWriter;
         writer.Write("["u8);
@@ -100,7 +116,10 @@ internal static class RawJsonWriter
         return true;
     }
 
-    /// <summary>Finds where to split valid UTF-8 without cutting a character in two. The returned offset never exceeds <paramref name="length"/>.</summary>
+    /// <summary>
+    /// Finds where to split valid UTF-8 without cutting a character in two. The returned offset never exceeds
+    /// <paramref name="length"/>.
+    /// </summary>
     private static int WholeRunes(ReadOnlySpan<byte> utf8, int length)
     {
         if (length == utf8.Length)

@@ -5,36 +5,56 @@ using RaftStore.Services.Members;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster/settings</c>: shows the cluster's settings, and changes several of them at once.</summary>
-internal sealed class SettingsEndpoint(NodeService host, KvService store, MemberService members, BodyReader bodies, CommonHeaders common)
+internal sealed class SettingsEndpoint(
+    NodeService host,
+    KvService store,
+    MemberService members,
+    BodyReader bodies,
+    CommonHeaders common
+)
 {
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "settings", RequiredPermission.Settings);
-        routes.MapGetAndHead("/v1/cluster/settings", HandleAsync)
+        routes
+            .MapGetAndHead("/v1/cluster/settings", HandleAsync)
             .Describe<Dictionary<string, JsonElement>>("Read the replicated settings", [Parameters.Consistency]);
-        routes.MapPatch("/v1/cluster/settings", HandleAsync)
-            .Describe<Dictionary<string, JsonElement>, Dictionary<string, JsonElement>>("Change replicated settings atomically");
+        routes
+            .MapPatch("/v1/cluster/settings", HandleAsync)
+            .Describe<Dictionary<string, JsonElement>, Dictionary<string, JsonElement>>(
+                "Change replicated settings atomically"
+            );
     }
 
     private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (!HttpMethods.IsPatch(context.Request.Method))
         {
-            return Write(context, await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target))));
+            return Write(
+                context,
+                await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target)))
+            );
         }
 
-        (Dictionary<string, JsonElement> body, Problem? invalid) =
-            await bodies.ReadJsonAsync<Dictionary<string, JsonElement>>(context, request, SettingsJson.Limits);
+        (Dictionary<string, JsonElement> body, Problem? invalid) = await bodies.ReadJsonAsync<
+            Dictionary<string, JsonElement>
+        >(context, request, SettingsJson.Limits);
         if (invalid is null && body.ContainsKey(SettingsJson.Voters))
         {
             return await ChangeVotersAsync(context, request, body);
         }
 
         List<KvSettingChange> changes = [];
-        return invalid ?? SettingsJson.Validate(body, changes) ?? Write(context, await store.ChangeSettingsAsync(request.Call, changes));
+        return invalid
+            ?? SettingsJson.Validate(body, changes)
+            ?? Write(context, await store.ChangeSettingsAsync(request.Call, changes));
     }
 
-    private async ValueTask<Problem?> ChangeVotersAsync(HttpContext context, ApiRequest request, Dictionary<string, JsonElement> body)
+    private async ValueTask<Problem?> ChangeVotersAsync(
+        HttpContext context,
+        ApiRequest request,
+        Dictionary<string, JsonElement> body
+    )
     {
         if (SettingsJson.ValidateVoters(body, out int count) is { } invalid)
         {
@@ -51,6 +71,11 @@ internal sealed class SettingsEndpoint(NodeService host, KvService store, Member
         return Write(context, read);
     }
 
-    private Problem? Write(HttpContext context, ReadOutcome read) => read.Problem
-        ?? common.WriteJson(context.Response, SettingsJson.From(read.View!.Limits, host.Status.AppliedConfiguration), read.View.Revision);
+    private Problem? Write(HttpContext context, ReadOutcome read) =>
+        read.Problem
+        ?? common.WriteJson(
+            context.Response,
+            SettingsJson.From(read.View!.Limits, host.Status.AppliedConfiguration),
+            read.View.Revision
+        );
 }

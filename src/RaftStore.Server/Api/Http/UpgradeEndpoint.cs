@@ -10,11 +10,16 @@ internal sealed class UpgradeEndpoint(UpgradeService upgrades, CommonHeaders com
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members);
-        routes.MapPost<FinalizeUpgradeRequest>("/v1/cluster/finalize", FinalizeAsync)
+        routes
+            .MapPost<FinalizeUpgradeRequest>("/v1/cluster/finalize", FinalizeAsync)
             .Describe<FinalizeUpgradeRequest, FinalizeUpgradeResponse>("Finalize a rolling upgrade");
     }
 
-    private async ValueTask<Problem?> FinalizeAsync(HttpContext context, ApiRequest request, FinalizeUpgradeRequest body)
+    private async ValueTask<Problem?> FinalizeAsync(
+        HttpContext context,
+        ApiRequest request,
+        FinalizeUpgradeRequest body
+    )
     {
         var (previous, current, problem) = await upgrades.FinalizeAsync(request.Call);
         return problem ?? common.WriteJson(context.Response, new FinalizeUpgradeResponse((int)current, (int)previous));

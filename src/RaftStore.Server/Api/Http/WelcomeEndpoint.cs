@@ -2,11 +2,14 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>GET /</c>: sends a browser to the dashboard, and tells other clients where to look. A browser has not logged in yet, so this needs no
-/// authentication, and says nothing about the node.</summary>
+/// <summary>
+/// <c>GET /</c>: sends a browser to the dashboard, and tells other clients where to look. A browser has not logged in
+/// yet, so this needs no authentication, and says nothing about the node.
+/// </summary>
 internal sealed class WelcomeEndpoint(CommonHeaders common)
 {
-    private readonly byte[] _text = Encoding.UTF8.GetBytes("""
+    private readonly byte[] _text = Encoding.UTF8.GetBytes(
+        """
         RaftStore is a replicated key-value store.
 
         /ui/          the dashboard, for a browser
@@ -19,11 +22,13 @@ internal sealed class WelcomeEndpoint(CommonHeaders common)
         On the command line, use kvctl: kvctl --help.
         Every request is described in docs/http-api.md and /openapi.json.
 
-        """);
+        """
+    );
 
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Help", "welcome", RequiredPermission.None).RequireNodeState(RequiredNodeState.None);
+        RouteGroupBuilder routes = app.MapApiGroup("Help", "welcome", RequiredPermission.None)
+            .RequireNodeState(RequiredNodeState.None);
         routes.MapGetAndHead("/", GetAsync).WithPolicy(policy => policy with { IsUnmetered = true });
     }
 

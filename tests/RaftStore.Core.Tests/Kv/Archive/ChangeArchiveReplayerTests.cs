@@ -24,8 +24,9 @@ public sealed class ChangeArchiveReplayerTests
     private KvStore _store = new();
 
     [Fact]
-    public void Replay_AnyLogToAnyRevision_GivesTheKeysOfThatRevision()
-        => Step.Logs(CommandGenerators.Small.Any, Gen.Bool).Sample(AssertEveryRevision, iter: 150, threads: 1, print: Step.Print);
+    public void Replay_AnyLogToAnyRevision_GivesTheKeysOfThatRevision() =>
+        Step.Logs(CommandGenerators.Small.Any, Gen.Bool)
+            .Sample(AssertEveryRevision, iter: 150, threads: 1, print: Step.Print);
 
     [Fact]
     public void Replay_ToATime_StopsBeforeTheFirstLaterRevision()
@@ -33,20 +34,28 @@ public sealed class ChangeArchiveReplayerTests
         byte[] backup = StartClockAndBackUp();
         Array.ForEach(["a", "b", "c"], key => Apply(Put(key), elapsedMs: 10));
 
-        Assert.Equal([1, 2, 2, 3, 4], new[] { 9, 10, 19, 20, 30 }.Select(timeMs => Restore(backup, [Archive(1)], lastTimeMs: timeMs).Revision));
+        Assert.Equal(
+            [1, 2, 2, 3, 4],
+            new[] { 9, 10, 19, 20, 30 }.Select(timeMs => Restore(backup, [Archive(1)], lastTimeMs: timeMs).Revision)
+        );
     }
 
     [Fact]
     public void Replay_ChangeOfADeletedAccount_KeepsItsTimeAndAuthor()
     {
         byte[] backup = SnapshotBytes.Write(_store.Current);
-        Array.ForEach([Put("old"), CommandGenerators.EnableAuth, new SetClockCommand(TimeMs: 5000).ToBytes()], one => Apply(one));
+        Array.ForEach([Put("old"), CommandGenerators.EnableAuth, new SetClockCommand(TimeMs: 5000).ToBytes()], one =>
+            Apply(one)
+        );
         Apply(Guards.As(3, Put("a")).ToArray(), elapsedMs: 7);
         Apply(CommandGenerators.RemoveUser(_store.Current, "user3"));
 
         KvView restored = Restore(backup, [Archive(1)]);
 
-        Assert.Equal((default, new Attribution(5007, 3)), (restored.AttributionOf("old"u8), restored.AttributionOf("a"u8)));
+        Assert.Equal(
+            (default, new Attribution(5007, 3)),
+            (restored.AttributionOf("old"u8), restored.AttributionOf("a"u8))
+        );
         Assert.Equal(new Author(AuthorKind.User, "user3"), restored.AuthorOf(3));
     }
 
@@ -122,14 +131,19 @@ public sealed class ChangeArchiveReplayerTests
         Apply(new AcquireLockCommand(Bytes.Of("lock"), "owner", TtlMs: 9000, Waits: false).ToBytes(), elapsedMs: 4000);
         (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
         LockClaim holder = _store.Current.Locks.Holder("lock"u8)!;
-        Array.ForEach([Grant(3, 7000), Put("new", LeaseBinding.Of(3)), Grant(4, 8000), Put("revoked", LeaseBinding.Of(4))], command => Apply(command));
+        Array.ForEach(
+            [Grant(3, 7000), Put("new", LeaseBinding.Of(3)), Grant(4, 8000), Put("revoked", LeaseBinding.Of(4))],
+            command => Apply(command)
+        );
         Apply(new RevokeLeaseCommand(4).ToBytes());
 
         KvView restored = Restore(backup, [Archive(revision)], _store.Current.Revision - 1);
 
         LeasesView leases = restored.Table<LeasesView>();
-        Assert.Equal([(1, 5000), (3, 7000), (4, ChangeArchiveReplayer.UnknownTtlMs), (holder.Lease, 9000)],
-            leases.All.Select(one => (one.Id, leases.EndOf(one) - restored.ClusterTimeMs)));
+        Assert.Equal(
+            [(1, 5000), (3, 7000), (4, ChangeArchiveReplayer.UnknownTtlMs), (holder.Lease, 9000)],
+            leases.All.Select(one => (one.Id, leases.EndOf(one) - restored.ClusterTimeMs))
+        );
         Assert.Equal(holder.Token, restored.Locks.Holder("lock"u8)!.Token);
     }
 
@@ -137,13 +151,23 @@ public sealed class ChangeArchiveReplayerTests
     public void Replay_UsersChangedBetweenTwoRevisions_HasThoseOfTheTarget()
     {
         byte[] backup = StartClockAndBackUp();
-        Array.ForEach([Put("a"), CommandGenerators.EnableAuth, Guards.As(3, Put("a")).ToArray()], one => Apply(one, elapsedMs: 10));
+        Array.ForEach([Put("a"), CommandGenerators.EnableAuth, Guards.As(3, Put("a")).ToArray()], one =>
+            Apply(one, elapsedMs: 10)
+        );
         byte[][] lists = [Archive(1, nowMs: 5000)];
 
         KvView[] restored =
-            [Restore(backup, lists, 2), Restore(backup, lists, 3), Restore(backup, lists, lastTimeMs: 19), Restore(backup, lists, lastTimeMs: 20)];
+        [
+            Restore(backup, lists, 2),
+            Restore(backup, lists, 3),
+            Restore(backup, lists, lastTimeMs: 19),
+            Restore(backup, lists, lastTimeMs: 20),
+        ];
 
-        Assert.Equal([(2, false), (3, true), (2, false), (2, true)], restored.Select(view => (view.Revision, view.Table<AuthView>().IsEnabled)));
+        Assert.Equal(
+            [(2, false), (3, true), (2, false), (2, true)],
+            restored.Select(view => (view.Revision, view.Table<AuthView>().IsEnabled))
+        );
     }
 
     [Theory]
@@ -159,7 +183,8 @@ public sealed class ChangeArchiveReplayerTests
         Assert.Null(Replay(backup, [Archive(1)], ReplayTarget.AtRevision(3)).Replayer.TablesInDoubt);
     }
 
-    // Defect: the list's tables equalled the backup's, so a restore between the two changes lacked the quota and reported no doubt.
+    // Defect: the list's tables equalled the backup's, so a restore between the two changes lacked the quota and
+    // reported no doubt.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -202,7 +227,8 @@ public sealed class ChangeArchiveReplayerTests
         Assert.Equal(4, Restore(backup, [Archive(1)]).Revision);
     }
 
-    // Defect: a quota was set and removed before a restart. A restore between the two changes lacked it, and reported no doubt.
+    // Defect: a quota was set and removed before a restart. A restore between the two changes lacked it, and reported
+    // no doubt.
     [Fact]
     public void Replay_EveryOrderOfPutsQuotasRestartsAndLists_IsExactOrInDoubt()
     {
@@ -230,7 +256,8 @@ public sealed class ChangeArchiveReplayerTests
         Assert.Equal((2, 0), (restored.Revision, restored.Table<QuotasView>().All.Count));
     }
 
-    // Defect: a change of users was placed by its own time, which nothing put in doubt if the wrong clock had dated no revision.
+    // Defect: a change of users was placed by its own time, which nothing put in doubt if the wrong clock had dated no
+    // revision.
     [Theory]
     [InlineData(-500_000)]
     [InlineData(500_000)]
@@ -262,13 +289,21 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void Replay_QuotasChanged_HasTheirLimitsAndTheUsageOfTheRestoredKeys()
     {
-        Array.ForEach([QuotaTests.Set("gone", 9), QuotaTests.Set("kept", 9), Put("kept1"), Put("new1")], command => Apply(command));
+        Array.ForEach([QuotaTests.Set("gone", 9), QuotaTests.Set("kept", 9), Put("kept1"), Put("new1")], command =>
+            Apply(command)
+        );
         (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
-        Array.ForEach([QuotaTests.Set("gone"), QuotaTests.Set("kept", 99), Put("kept2"), Put("new2"), QuotaTests.Set("new", 1)], command => Apply(command));
+        Array.ForEach(
+            [QuotaTests.Set("gone"), QuotaTests.Set("kept", 99), Put("kept2"), Put("new2"), QuotaTests.Set("new", 1)],
+            command => Apply(command)
+        );
 
         IReadOnlyList<PrefixQuota> quotas = Restore(backup, [Archive(revision)]).Table<QuotasView>().All;
 
-        Assert.Equal([("kept", 99, 12), ("new", 1, 10)], quotas.Select(quota => (quota.Name, quota.MaxBytes, quota.UsedBytes)));
+        Assert.Equal(
+            [("kept", 99, 12), ("new", 1, 10)],
+            quotas.Select(quota => (quota.Name, quota.MaxBytes, quota.UsedBytes))
+        );
     }
 
     // A new index makes the leader archive at once.
@@ -290,7 +325,10 @@ public sealed class ChangeArchiveReplayerTests
         byte[] backup = SnapshotBytes.Write(_store.Current);
         Array.ForEach(["a", "b"], key => Apply(Put(key)));
 
-        Assert.Equal("The changes of revisions 2 to 2 are missing.", Assert.Throws<FormatException>(() => Restore(backup, [Archive(2)])).Message);
+        Assert.Equal(
+            "The changes of revisions 2 to 2 are missing.",
+            Assert.Throws<FormatException>(() => Restore(backup, [Archive(2)])).Message
+        );
     }
 
     [Theory]
@@ -302,7 +340,9 @@ public sealed class ChangeArchiveReplayerTests
         new Step(new BumpRevisionCommand(2).ToBytes()).ApplyTo(other);
         Array.ForEach(["a", laterKey], key => Apply(Put(key)));
 
-        FormatException refusal = Assert.Throws<FormatException>(() => Restore(SnapshotBytes.Write(other.Current), [Archive(2)]));
+        FormatException refusal = Assert.Throws<FormatException>(() =>
+            Restore(SnapshotBytes.Write(other.Current), [Archive(2)])
+        );
 
         Assert.Contains(finding, refusal.Message);
     }
@@ -315,11 +355,37 @@ public sealed class ChangeArchiveReplayerTests
 
         string hex = Convert.ToHexString(Archive(1));
 
-        Assert.StartsWith("52534B5643484753" + "110000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
-            + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex);
-        Assert.EndsWith("EA03000020000000" + "0000000000000000" + "0100000000000000" + "0000000000000000" + "0000000000000000" + "E903000000000000"
-            + "0200000000000000" + "43420F0000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"
-            + "8813000000000000" + "0000000000000000" + "0000000000000000" + "6B76", hex);
+        Assert.StartsWith(
+            "52534B5643484753"
+                + "110000000B000000"
+                + "0100000000000000"
+                + "0200000000000000"
+                + "0200000000000000"
+                + "43420F0000000000"
+                + "0100000000000000"
+                + "0100000000000000"
+                + "010000000C000000"
+                + "01000000",
+            hex
+        );
+        Assert.EndsWith(
+            "EA03000020000000"
+                + "0000000000000000"
+                + "0100000000000000"
+                + "0000000000000000"
+                + "0000000000000000"
+                + "E903000000000000"
+                + "0200000000000000"
+                + "43420F0000000000"
+                + "0100000000000000"
+                + "0700000000000000"
+                + "0100000001000000"
+                + "8813000000000000"
+                + "0000000000000000"
+                + "0000000000000000"
+                + "6B76",
+            hex
+        );
     }
 
     [Fact]
@@ -327,36 +393,41 @@ public sealed class ChangeArchiveReplayerTests
     {
         byte[] whole = Sample();
 
-        Assert.All(Enumerable.Range(0, whole.Length).Select(length => whole[..length]).Append([.. whole, 0]),
-            bytes => Assert.Throws<FormatException>(() => Reader(bytes).ReadToEnd()));
+        Assert.All(Enumerable.Range(0, whole.Length).Select(length => whole[..length]).Append([.. whole, 0]), bytes =>
+            Assert.Throws<FormatException>(() => Reader(bytes).ReadToEnd())
+        );
     }
 
     [Fact]
     [Trait("Category", "Fuzz")]
     public void Changes_AnyBytes_AreReplayedOrRefused()
     {
-        Fuzzer.Of(
-            34,
-            [Sample()],
-            bytes =>
-            {
-                using KvStore store = new();
-                try
+        Fuzzer
+            .Of(
+                34,
+                [Sample()],
+                bytes =>
                 {
-                    return $"whole: {new ChangeArchiveReplayer(store, ReplayTarget.End).Apply(Reader(bytes))}";
-                }
-                catch (FormatException refusal)
-                {
-                    return refusal.Message;
-                }
-            },
-            inputs: 3_000,
-
-            // Memory for a value or a record is allocated before it is read.
-            maxAllocatedBytes: 19 << 20).Run(minPaths: 6);
+                    using KvStore store = new();
+                    try
+                    {
+                        return $"whole: {new ChangeArchiveReplayer(store, ReplayTarget.End).Apply(Reader(bytes))}";
+                    }
+                    catch (FormatException refusal)
+                    {
+                        return refusal.Message;
+                    }
+                },
+                inputs: 3_000,
+                // Memory for a value or a record is allocated before it is read.
+                maxAllocatedBytes: 19 << 20
+            )
+            .Run(minPaths: 6);
     }
 
-    /// <summary>Archives the log in overlapping lists, although the log compacts, and takes the backup at the first restart.</summary>
+    /// <summary>
+    /// Archives the log in overlapping lists, although the log compacts, and takes the backup at the first restart.
+    /// </summary>
     private static void AssertEveryRevision(Step[] log)
     {
         using KvStore store = new();
@@ -384,8 +455,15 @@ public sealed class ChangeArchiveReplayerTests
 
         foreach ((long revision, string[] items) in expected.Where(pair => pair.Key >= first))
         {
-            (KvView restored, ChangeArchiveReplayer replayer) = Replay(backup, lists, ReplayTarget.AtRevision(revision));
-            Assert.True(revision == first || replayer.TablesInDoubt is not null || tables[revision] == Tables(restored), $"the tables of revision {revision}");
+            (KvView restored, ChangeArchiveReplayer replayer) = Replay(
+                backup,
+                lists,
+                ReplayTarget.AtRevision(revision)
+            );
+            Assert.True(
+                revision == first || replayer.TablesInDoubt is not null || tables[revision] == Tables(restored),
+                $"the tables of revision {revision}"
+            );
             Assert.Equal(revision, restored.Revision);
             Assert.Equal(items, Items(restored));
             QuotaTests.AssertExactUsage(restored);
@@ -396,7 +474,11 @@ public sealed class ChangeArchiveReplayerTests
 
         static UInt128 Tables(KvView view) => new TableViews(ChangeArchiveFormat.TablesOf(view.Summary.Tables)).Hash;
 
-        static string[] Items(KvView view) => [.. view.ItemsAt(view.Revision).Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}")];
+        static string[] Items(KvView view) =>
+            [
+                .. view.ItemsAt(view.Revision)
+                    .Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}"),
+            ];
     }
 
     /// <param name="order">One letter for each step: a put, setting or removing a quota, a restart, or a list.</param>
@@ -435,23 +517,39 @@ public sealed class ChangeArchiveReplayerTests
             foreach (ReplayTarget target in new[] { ReplayTarget.AtRevision(revision), AtTime(timeMs + 5, lists[^1]) })
             {
                 (KvView restored, ChangeArchiveReplayer replayer) = Replay(backup, lists, target);
-                Assert.True(replayer.TablesInDoubt is not null || restored.Table<QuotasView>().All.Count == quotas, $"{order}, revision {revision}");
+                Assert.True(
+                    replayer.TablesInDoubt is not null || restored.Table<QuotasView>().All.Count == quotas,
+                    $"{order}, revision {revision}"
+                );
             }
         }
     }
 
     /// <summary>Replays the lists, and asserts that nothing is in doubt.</summary>
-    private static KvView Restore(byte[] backup, IReadOnlyList<byte[]> lists, long lastRevision = long.MaxValue, long? lastTimeMs = null)
+    private static KvView Restore(
+        byte[] backup,
+        IReadOnlyList<byte[]> lists,
+        long lastRevision = long.MaxValue,
+        long? lastTimeMs = null
+    )
     {
-        (KvView view, ChangeArchiveReplayer replayer) =
-            Replay(backup, lists, lastTimeMs is { } timeMs ? AtTime(timeMs, lists[^1]) : ReplayTarget.AtRevision(lastRevision));
+        (KvView view, ChangeArchiveReplayer replayer) = Replay(
+            backup,
+            lists,
+            lastTimeMs is { } timeMs ? AtTime(timeMs, lists[^1]) : ReplayTarget.AtRevision(lastRevision)
+        );
         Assert.Equal((null, null), (replayer.KeysInDoubt, replayer.TablesInDoubt));
         return view;
     }
 
-    private static ReplayTarget AtTime(long timeMs, byte[] newest) => ReplayTarget.AtTime(StartMs + timeMs, (Reader(newest), 0), nowMs: 2 * StartMs);
+    private static ReplayTarget AtTime(long timeMs, byte[] newest) =>
+        ReplayTarget.AtTime(StartMs + timeMs, (Reader(newest), 0), nowMs: 2 * StartMs);
 
-    private static (KvView View, ChangeArchiveReplayer Replayer) Replay(byte[] backup, IEnumerable<byte[]> lists, ReplayTarget target)
+    private static (KvView View, ChangeArchiveReplayer Replayer) Replay(
+        byte[] backup,
+        IEnumerable<byte[]> lists,
+        ReplayTarget target
+    )
     {
         KvStore store = SnapshotBytes.Load(backup);
         ChangeArchiveReplayer replayer = new(store, target);
@@ -462,7 +560,9 @@ public sealed class ChangeArchiveReplayerTests
     private static byte[] Write(KvReader reader, long after, long? nowMs = null)
     {
         ArrayBufferWriter<byte> target = new();
-        int bytes = ChangeArchiveWriter.Write(reader, after, StartMs + (nowMs ?? reader.View.ClusterTimeMs), previous: "", target).Sum();
+        int bytes = ChangeArchiveWriter
+            .Write(reader, after, StartMs + (nowMs ?? reader.View.ClusterTimeMs), previous: "", target)
+            .Sum();
         Assert.Equal(target.WrittenCount, bytes);
         return target.WrittenSpan.ToArray();
     }
@@ -473,11 +573,13 @@ public sealed class ChangeArchiveReplayerTests
         return new ChangeArchiveReader(() => blocks.TryDequeue(out byte[]? block) ? block : default);
     }
 
-    private static byte[] Put(string key, LeaseBinding lease = default) => new PutCommand(Bytes.Of(key), "v"u8, lease: lease).ToBytes();
+    private static byte[] Put(string key, LeaseBinding lease = default) =>
+        new PutCommand(Bytes.Of(key), "v"u8, lease: lease).ToBytes();
 
     private static byte[] Grant(long id, long ttlMs) => new GrantLeaseCommand(id, ttlMs).ToBytes();
 
-    private void Apply(byte[] command, long elapsedMs = 0) => Assert.Equal(KvStatus.Done, new Step(command, elapsedMs).ApplyTo(_store).Status);
+    private void Apply(byte[] command, long elapsedMs = 0) =>
+        Assert.Equal(KvStatus.Done, new Step(command, elapsedMs).ApplyTo(_store).Status);
 
     private byte[] StartClockAndBackUp()
     {
@@ -493,7 +595,16 @@ public sealed class ChangeArchiveReplayerTests
 
     private byte[] Sample()
     {
-        Array.ForEach([Grant(7, 5000), Put("a", LeaseBinding.Of(7)), Put("b"), Put("b"), DeleteRangeCommand.Encode(Bytes.Range("a", "z"))], one => Apply(one));
+        Array.ForEach(
+            [
+                Grant(7, 5000),
+                Put("a", LeaseBinding.Of(7)),
+                Put("b"),
+                Put("b"),
+                DeleteRangeCommand.Encode(Bytes.Range("a", "z")),
+            ],
+            one => Apply(one)
+        );
         return Archive(1);
     }
 }

@@ -22,38 +22,46 @@ public sealed class AccessTests
     {
         Apply(PutCommand.Encode("a/1"u8, "old"u8));
         Apply(PutCommand.Encode("b/1"u8, "old"u8));
-        Change(isEnabled: true, Role("reads-a", "a/", KeyAccess.Read), Role("writes-a", "a/", KeyAccess.Write),
+        Change(
+            isEnabled: true,
+            Role("reads-a", "a/", KeyAccess.Read),
+            Role("writes-a", "a/", KeyAccess.Write),
             Role("all-a", "a/", KeyAccess.Read | KeyAccess.Write),
-            User("root", Root, AuthRole.Root), User("reader", Reader, "reads-a"), User("writer", Writer, "writes-a"), User("both", Both, "all-a"));
+            User("root", Root, AuthRole.Root),
+            User("reader", Reader, "reads-a"),
+            User("writer", Writer, "writes-a"),
+            User("both", Both, "all-a")
+        );
     }
 
-    public static TheoryData<string, long, KvStatus> Writes => new()
-    {
-        { "put", Reader, KvStatus.Forbidden },
-        { "put", Writer, KvStatus.Done },
-        { "put and tell the old value", Writer, KvStatus.Forbidden },
-        { "put and tell the old value", Both, KvStatus.Done },
-        { "put if it exists", Writer, KvStatus.Forbidden },
-        { "put if it exists", Both, KvStatus.Done },
-        { "keep the value", Writer, KvStatus.Done },
-        { "delete", Reader, KvStatus.Forbidden },
-        { "delete", Writer, KvStatus.Done },
-        { "delete if it exists", Writer, KvStatus.Forbidden },
-        { "delete a range", Writer, KvStatus.Done },
-        { "delete a range and tell the values", Writer, KvStatus.Forbidden },
-        { "delete more than the prefix", Both, KvStatus.Forbidden },
-        { "delete more than the prefix", Root, KvStatus.Done },
-        { "compact", Both, KvStatus.Forbidden },
-        { "compact", Root, KvStatus.Done },
-        { "change settings", Both, KvStatus.Forbidden },
-        { "change users", Both, KvStatus.Forbidden },
-        { "lock", Reader, KvStatus.Forbidden },
-        { "lock", Writer, KvStatus.Done },
-        { "lock outside the prefix", Both, KvStatus.Forbidden },
-        { "log in", Root, KvStatus.Done },
-        { "log in", Both, KvStatus.Forbidden },
-        { "grant a lease", Reader, KvStatus.Done },
-    };
+    public static TheoryData<string, long, KvStatus> Writes =>
+        new()
+        {
+            { "put", Reader, KvStatus.Forbidden },
+            { "put", Writer, KvStatus.Done },
+            { "put and tell the old value", Writer, KvStatus.Forbidden },
+            { "put and tell the old value", Both, KvStatus.Done },
+            { "put if it exists", Writer, KvStatus.Forbidden },
+            { "put if it exists", Both, KvStatus.Done },
+            { "keep the value", Writer, KvStatus.Done },
+            { "delete", Reader, KvStatus.Forbidden },
+            { "delete", Writer, KvStatus.Done },
+            { "delete if it exists", Writer, KvStatus.Forbidden },
+            { "delete a range", Writer, KvStatus.Done },
+            { "delete a range and tell the values", Writer, KvStatus.Forbidden },
+            { "delete more than the prefix", Both, KvStatus.Forbidden },
+            { "delete more than the prefix", Root, KvStatus.Done },
+            { "compact", Both, KvStatus.Forbidden },
+            { "compact", Root, KvStatus.Done },
+            { "change settings", Both, KvStatus.Forbidden },
+            { "change users", Both, KvStatus.Forbidden },
+            { "lock", Reader, KvStatus.Forbidden },
+            { "lock", Writer, KvStatus.Done },
+            { "lock outside the prefix", Both, KvStatus.Forbidden },
+            { "log in", Root, KvStatus.Done },
+            { "log in", Both, KvStatus.Forbidden },
+            { "grant a lease", Reader, KvStatus.Done },
+        };
 
     [Theory]
     [MemberData(nameof(Writes))]
@@ -68,7 +76,10 @@ public sealed class AccessTests
             "delete" => DeleteCommand.Encode("a/1"u8),
             "delete if it exists" => DeleteCommand.Encode("a/1"u8, new KvCondition(KvConditionKind.Exists, 0)),
             "delete a range" => DeleteRangeCommand.Encode(KeyRange.Prefix("a/"u8.ToArray())),
-            "delete a range and tell the values" => DeleteRangeCommand.Encode(KeyRange.Prefix("a/"u8.ToArray()), wantsPrevious: true),
+            "delete a range and tell the values" => DeleteRangeCommand.Encode(
+                KeyRange.Prefix("a/"u8.ToArray()),
+                wantsPrevious: true
+            ),
             "delete more than the prefix" => DeleteRangeCommand.Encode(Bytes.Range("a/", "a1")),
             "compact" => CompactCommand.Encode(2),
             "change settings" => StoreWriting.Setting("historyPercent", 1),
@@ -102,12 +113,32 @@ public sealed class AccessTests
         Assert.Equal(KvStatus.Done, As(Both, harmless.ToTransaction().Encode()).Status);
         Assert.Equal(KvStatus.Forbidden, As(Both, new KvTransaction([], harmless, Reading("b/1")).Encode()).Status);
         Assert.Equal(KvStatus.Forbidden, As(Both, deep.ToTransaction().Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden,
-            As(Both, new KvTransaction([Compare(KeyRange.Only("b/1"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, new KvTransaction([Compare(KeyRange.From("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
-        Assert.Equal(KvStatus.Done, As(Both, new KvTransaction([Compare(KeyRange.Prefix("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
+        Assert.Equal(
+            KvStatus.Forbidden,
+            As(
+                Both,
+                new KvTransaction([Compare(KeyRange.Only("b/1"u8.ToArray()))], harmless, new KvOperations()).Encode()
+            ).Status
+        );
+        Assert.Equal(
+            KvStatus.Forbidden,
+            As(
+                Both,
+                new KvTransaction([Compare(KeyRange.From("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()
+            ).Status
+        );
+        Assert.Equal(
+            KvStatus.Done,
+            As(
+                Both,
+                new KvTransaction([Compare(KeyRange.Prefix("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()
+            ).Status
+        );
         Assert.Throws<AccessDeniedException>(() =>
-            _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(new Credential(Both), nowMs: 0)).Read(Reading("b/1").ToTransaction()));
+            _store
+                .Current.For(_store.Current.Table<AuthView>().PermissionsOf(new Credential(Both), nowMs: 0))
+                .Read(Reading("b/1").ToTransaction())
+        );
     }
 
     [Fact]
@@ -117,7 +148,10 @@ public sealed class AccessTests
         As(Root, PutCommand.Encode("b/2"u8, [], lease: LeaseBinding.Of(lease)));
 
         Assert.Equal(KvStatus.Forbidden, As(Both, new RevokeLeaseCommand(lease).Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, PutCommand.Encode("a/2"u8, [], lease: LeaseBinding.Of(lease))).Status);
+        Assert.Equal(
+            KvStatus.Forbidden,
+            As(Both, PutCommand.Encode("a/2"u8, [], lease: LeaseBinding.Of(lease))).Status
+        );
         As(Root, DeleteCommand.Encode("b/2"u8));
         Assert.Equal(KvStatus.Done, As(Both, PutCommand.Encode("a/2"u8, [], lease: LeaseBinding.Of(lease))).Status);
         Assert.Equal(1, As(Both, new RevokeLeaseCommand(lease).Encode()).Deleted);
@@ -126,10 +160,19 @@ public sealed class AccessTests
     [Fact]
     public void Lease_OfALockOfOthers_CannotBeEnded()
     {
-        long lease = As(Root, new AcquireLockCommand(Bytes.Of("b/job"), "", 60_000, Waits: false).Encode()).Lease!.Value.Id;
+        long lease = As(
+            Root,
+            new AcquireLockCommand(Bytes.Of("b/job"), "", 60_000, Waits: false).Encode()
+        ).Lease!.Value.Id;
 
         Assert.Equal(KvStatus.Forbidden, As(Both, new RevokeLeaseCommand(lease).Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, new AcquireLockCommand(Bytes.Of("a/job"), "", 1000, Waits: false) { Lease = lease }.Encode()).Status);
+        Assert.Equal(
+            KvStatus.Forbidden,
+            As(
+                Both,
+                new AcquireLockCommand(Bytes.Of("a/job"), "", 1000, Waits: false) { Lease = lease }.Encode()
+            ).Status
+        );
         Assert.Equal(KvStatus.Forbidden, As(Both, Guards.Fenced("b/job", 1, PutCommand.Encode("a/1"u8, []))).Status);
     }
 
@@ -156,14 +199,18 @@ public sealed class AccessTests
     [Fact]
     public void View_Restricted_ShowsOnlyPermittedKeys()
     {
-        KvView view = _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(new Credential(Reader), nowMs: 0));
+        KvView view = _store.Current.For(
+            _store.Current.Table<AuthView>().PermissionsOf(new Credential(Reader), nowMs: 0)
+        );
 
         Assert.True(view.TryGet("a/1"u8, view.Revision, out _));
         Assert.Single(view.List(KeyRange.Prefix("a/"u8.ToArray()), view.Revision).Items);
         Assert.Throws<AccessDeniedException>(() => view.TryGet("b/1"u8, view.Revision, out _));
         Assert.Throws<AccessDeniedException>(() => view.DeletedRevision("b/none"u8, view.Revision));
         Assert.Throws<AccessDeniedException>(() => view.Count(KeyRange.From(default), view.Revision));
-        Assert.Throws<AccessDeniedException>(() => view.Query(new RangeQuery(Bytes.Range("a/", "b")) { CountOnly = true }));
+        Assert.Throws<AccessDeniedException>(() =>
+            view.Query(new RangeQuery(Bytes.Range("a/", "b")) { CountOnly = true })
+        );
         Assert.Throws<AccessDeniedException>(() => view.ItemsAt(view.Revision));
         Assert.Throws<AccessDeniedException>(() => view.ChangesAfter(view.Revision));
     }
@@ -209,7 +256,14 @@ public sealed class AccessTests
     public void Put_OnALargeLeaseUnderTwoPermissions_DoesNotCopyItsKeys()
     {
         const int Keys = 5000;
-        Change(isEnabled: true, Role("writes-c", "c/", KeyAccess.Write), User("writer", Writer, "writes-a") with { Roles = ["writes-a", "writes-c"] });
+        Change(
+            isEnabled: true,
+            Role("writes-c", "c/", KeyAccess.Write),
+            User("writer", Writer, "writes-a") with
+            {
+                Roles = ["writes-a", "writes-c"],
+            }
+        );
         LeaseBinding lease = LeaseBinding.Of(As(Writer, new GrantLeaseCommand(0, 60_000).Encode()).Lease!.Value.Id);
         for (int i = 0; i < Keys; i++)
         {
@@ -217,12 +271,17 @@ public sealed class AccessTests
         }
 
         // The least of several puts, because the store itself grows now and then.
-        long leastBytes = Enumerable.Range(Keys, 5).Min(i =>
-        {
-            long before = GC.GetAllocatedBytesForCurrentThread();
-            Assert.Equal(KvStatus.Done, As(Writer, PutCommand.Encode(Bytes.Numbered("a/", i), [], lease: lease)).Status);
-            return GC.GetAllocatedBytesForCurrentThread() - before;
-        });
+        long leastBytes = Enumerable
+            .Range(Keys, 5)
+            .Min(i =>
+            {
+                long before = GC.GetAllocatedBytesForCurrentThread();
+                Assert.Equal(
+                    KvStatus.Done,
+                    As(Writer, PutCommand.Encode(Bytes.Numbered("a/", i), [], lease: lease)).Status
+                );
+                return GC.GetAllocatedBytesForCurrentThread() - before;
+            });
 
         Assert.InRange(leastBytes, 0, Keys * 8);
         As(Root, PutCommand.Encode("b/1"u8, [], lease: lease));
@@ -245,7 +304,11 @@ public sealed class AccessTests
         KvOperations nested = new();
         nested.Transact(puts.ToTransaction());
 
-        _store.Begin(_store.Current.AppliedIndex + 1, 0, Guards.As(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span);
+        _store.Begin(
+            _store.Current.AppliedIndex + 1,
+            0,
+            Guards.As(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span
+        );
 
         Assert.False(_store.Continue(Leases - 1, out _));
         Assert.True(_store.Continue(Leases, out KvResult result));
@@ -259,12 +322,14 @@ public sealed class AccessTests
         return operations;
     }
 
-    private static KvCompare Compare(KeyRange range) => new(range.Start, range, KvCompareTarget.Version, KvCompareOperator.Greater, 0, default);
+    private static KvCompare Compare(KeyRange range) =>
+        new(range.Start, range, KvCompareTarget.Version, KvCompareOperator.Greater, 0, default);
 
     private static AuthRole Role(string name, string prefix, KeyAccess access) =>
         new(name, [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)], AdminPermissions.None);
 
-    private static AuthAccount User(string name, long number, string role) => new(name, IsToken: false, number, "", 0, 0, [role]);
+    private static AuthAccount User(string name, long number, string role) =>
+        new(name, IsToken: false, number, "", 0, 0, [role]);
 
     private void Change(bool isEnabled, params AuthRecord[] puts)
     {
@@ -272,7 +337,8 @@ public sealed class AccessTests
         Assert.Equal(KvStatus.Done, As(AuthAccount.ClusterNumber, change.Encode()).Status);
     }
 
-    private KvResult As(long account, ReadOnlyMemory<byte> command) => Apply(Guards.As(account, command.Span).ToArray());
+    private KvResult As(long account, ReadOnlyMemory<byte> command) =>
+        Apply(Guards.As(account, command.Span).ToArray());
 
     private KvResult Apply(byte[] command) => _store.ApplyNext(command);
 }

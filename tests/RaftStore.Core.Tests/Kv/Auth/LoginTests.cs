@@ -9,7 +9,8 @@ namespace RaftStore.Kv.Tests.Auth;
 /// <summary>How many logins a user may have, and which one ends at that limit.</summary>
 public sealed class LoginTests
 {
-    private const long Ada = 3, Eve = 4;
+    private const long Ada = 3,
+        Eve = 4;
     private const long TtlMs = 8000;
 
     /// <summary>The limit for a single user at <see cref="QuotaBytes"/>.</summary>
@@ -37,7 +38,9 @@ public sealed class LoginTests
     public void Login_AtTheLimit_EndsTheLeastRecentlyUsedOne()
     {
         LoginSession[] old = LogIn(Ada, Share);
-        Array.ForEach([.. old, old[0]], login => Apply(LoginCommand.Extend(login with { ExpiresMs = TtlMs + (TtlMs / 8) })));
+        Array.ForEach([.. old, old[0]], login =>
+            Apply(LoginCommand.Extend(login with { ExpiresMs = TtlMs + (TtlMs / 8) }))
+        );
         _store = SnapshotBytes.Reload(_store);
 
         LoginSession[] fresh = LogIn(Ada, 20);
@@ -76,7 +79,11 @@ public sealed class LoginTests
     {
         for (int i = 0; i < 8; i++)
         {
-            _store.Apply(_store.State.AppliedIndex + 1, 0, PutCommand.Encode(Bytes.Numbered("k", i), new byte[(1 << 20) - 1000]));
+            _store.Apply(
+                _store.State.AppliedIndex + 1,
+                0,
+                PutCommand.Encode(Bytes.Numbered("k", i), new byte[(1 << 20) - 1000])
+            );
         }
 
         LogIn(Ada, 1100);
@@ -97,7 +104,10 @@ public sealed class LoginTests
 
     private LoginSession[] LogIn(long account, int count, long nowMs = 1)
     {
-        LoginSession[] logins = [.. Enumerable.Range(0, count).Select(_ => new LoginSession(++_tokens, account, 0, nowMs + TtlMs))];
+        LoginSession[] logins =
+        [
+            .. Enumerable.Range(0, count).Select(_ => new LoginSession(++_tokens, account, 0, nowMs + TtlMs)),
+        ];
         Array.ForEach(logins, login => Apply(new LoginCommand(login, nowMs)));
         return logins;
     }

@@ -16,7 +16,12 @@ public sealed class RangeSetTests
     [InlineData("e", "d", false)]
     public void Contains_Range_OnlyIfEveryKeyIs(string start, string? end, bool expected)
     {
-        RangeSet union = new([Bytes.Range("x", null), Bytes.Range("b", "d"), Bytes.Range("a", "b"), Bytes.Range("f", "e")]);
+        RangeSet union = new([
+            Bytes.Range("x", null),
+            Bytes.Range("b", "d"),
+            Bytes.Range("a", "b"),
+            Bytes.Range("f", "e"),
+        ]);
 
         Assert.Equal(expected, union.Contains(Bytes.Range(start, end)));
     }
@@ -38,7 +43,12 @@ public sealed class RangeSetTests
             KeyRange[] ranges = [.. Enumerable.Range(0, random.Next(5)).Select(_ => Any(random))];
             RangeSet union = new(ranges);
             KeyRange asked = Any(random);
-            bool[] has = [.. Enumerable.Range('a', 10).Select(letter => Array.Exists(ranges, range => range.Contains([(byte)letter])))];
+            bool[] has =
+            [
+                .. Enumerable
+                    .Range('a', 10)
+                    .Select(letter => Array.Exists(ranges, range => range.Contains([(byte)letter]))),
+            ];
 
             Assert.All(Enumerable.Range(0, 10), i => Assert.Equal(has[i], union.Contains([(byte)('a' + i)])));
             bool expected = Enumerable.Range(0, 10).All(i => has[i] || !asked.Contains([(byte)('a' + i)]));
@@ -47,5 +57,6 @@ public sealed class RangeSetTests
     }
 
     /// <summary>From one letter to another; the letters between them stand for all keys.</summary>
-    private static KeyRange Any(Random random) => KeyRange.Between(new[] { (byte)random.Next('a', 'k') }, new[] { (byte)random.Next('a', 'l') });
+    private static KeyRange Any(Random random) =>
+        KeyRange.Between(new[] { (byte)random.Next('a', 'k') }, new[] { (byte)random.Next('a', 'l') });
 }

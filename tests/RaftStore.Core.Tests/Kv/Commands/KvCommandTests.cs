@@ -18,20 +18,34 @@ public sealed class KvCommandTests
         new RevokeLeaseCommand(1).ToBytes(),
         new ExpireLeasesCommand(1).ToBytes(),
         new AcquireLockCommand(Bytes.Of("job"), "me", 1000, Waits: true).ToBytes(),
-        new AcquireLockCommand(Bytes.Of("job"), "", 0, Waits: false) { Lease = 5, Value = [9], MustExist = true }.Encode().ToArray(),
+        new AcquireLockCommand(Bytes.Of("job"), "", 0, Waits: false)
+        {
+            Lease = 5,
+            Value = [9],
+            MustExist = true,
+        }
+            .Encode()
+            .ToArray(),
         new ReleaseLockCommand(Bytes.Of("job"), 7).ToBytes(),
         new ExpireLeasesCommand(1, Work: 16).ToBytes(),
         new ExpireLeasesCommand(1, CutoffMs: 2).ToBytes(),
         new CheckpointLeasesCommand([(1, 2), (3, -1)]).ToBytes(),
         new IncrementCommand(Bytes.Of("k"), Amount: -2, InitialTtlMs: 1000).ToBytes(),
-        GuardedCommand.Encode(Sender, DeleteCommand.Encode("k"u8), new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).ToArray(),
+        GuardedCommand
+            .Encode(Sender, DeleteCommand.Encode("k"u8), new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7))
+            .ToArray(),
         new LeaveLockCommand(Bytes.Of("job/5"), 7, 9).ToBytes(),
     ];
 
     private static readonly byte[][] Samples =
     [
         PutCommand.Encode("key"u8, "value"u8),
-        PutCommand.Encode("k"u8, [], new KvCondition(KvConditionKind.ModRevisionIs, 0x0102030405060708), wantsPrevious: true),
+        PutCommand.Encode(
+            "k"u8,
+            [],
+            new KvCondition(KvConditionKind.ModRevisionIs, 0x0102030405060708),
+            wantsPrevious: true
+        ),
         DeleteCommand.Encode("key"u8, new KvCondition(KvConditionKind.Exists, 0), wantsPrevious: true),
         DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.NotExists, 0)),
         DeleteRangeCommand.Encode(Bytes.Range("ab", "c")),
@@ -42,11 +56,20 @@ public sealed class KvCommandTests
         PutCommand.Encode("key"u8, "value"u8, lease: LeaseBinding.Of(0x0102030405060708)),
         PutCommand.Encode("k"u8, [], wantsPrevious: true, lease: LeaseBinding.WithTtl(1000)),
         .. Leases,
-        (new AuthChange(3, IsEnabled: true)
-        {
-            Puts = [new AuthRole("r", [new KeyPermission(Bytes.Range("a", null), KeyAccess.Read)], AdminPermissions.Members)],
-            Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
-        }).ToBytes(),
+        (
+            new AuthChange(3, IsEnabled: true)
+            {
+                Puts =
+                [
+                    new AuthRole(
+                        "r",
+                        [new KeyPermission(Bytes.Range("a", null), KeyAccess.Read)],
+                        AdminPermissions.Members
+                    ),
+                ],
+                Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
+            }
+        ).ToBytes(),
         new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).ToBytes(),
         new SetClockCommand(TimeMs: 0x0102030405, IdleMs: 3).ToBytes(),
         new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258, RevertScope.Key).ToBytes(),
@@ -58,7 +81,10 @@ public sealed class KvCommandTests
     [Fact]
     public void Put_Encoded_HasGoldenBytes()
     {
-        Assert.Equal("01010000" + "03000000" + "0000000000000000" + "05000000" + "6B6579" + "76616C7565", Convert.ToHexString(Samples[0]));
+        Assert.Equal(
+            "01010000" + "03000000" + "0000000000000000" + "05000000" + "6B6579" + "76616C7565",
+            Convert.ToHexString(Samples[0])
+        );
         Assert.Equal("01010101" + "01000000" + "0807060504030201" + "00000000" + "6B", Convert.ToHexString(Samples[1]));
     }
 
@@ -85,13 +111,22 @@ public sealed class KvCommandTests
 
     [Fact]
     public void ChangeSettings_Encoded_HasGoldenBytesOrderedById() =>
-        Assert.Equal("05010000" + "02000000" + "01000000" + "0000004000000000" + "05000000" + "60EA000000000000", Convert.ToHexString(Samples[8]));
+        Assert.Equal(
+            "05010000" + "02000000" + "01000000" + "0000004000000000" + "05000000" + "60EA000000000000",
+            Convert.ToHexString(Samples[8])
+        );
 
     [Fact]
     public void PutWithLease_Encoded_HasGoldenBytes()
     {
-        Assert.Equal("01010200" + "03000000" + "0000000000000000" + "05000000" + "0807060504030201" + "6B6579" + "76616C7565", Convert.ToHexString(Samples[9]));
-        Assert.Equal("01010500" + "01000000" + "0000000000000000" + "00000000" + "E803000000000000" + "6B", Convert.ToHexString(Samples[10]));
+        Assert.Equal(
+            "01010200" + "03000000" + "0000000000000000" + "05000000" + "0807060504030201" + "6B6579" + "76616C7565",
+            Convert.ToHexString(Samples[9])
+        );
+        Assert.Equal(
+            "01010500" + "01000000" + "0000000000000000" + "00000000" + "E803000000000000" + "6B",
+            Convert.ToHexString(Samples[10])
+        );
     }
 
     [Fact]
@@ -100,36 +135,94 @@ public sealed class KvCommandTests
         Assert.Equal("08010000" + "02000000" + "0000000000000000" + "E803000000000000", Convert.ToHexString(Leases[0]));
         Assert.Equal("09010000" + "02000000" + "0100000000000000" + "0200000000000000", Convert.ToHexString(Leases[1]));
         Assert.Equal("0A010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[2]));
-        Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "FFFFFFFFFFFFFF7F", Convert.ToHexString(Leases[3]));
-        Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "1000000000000000" + "FFFFFFFFFFFFFF7F", Convert.ToHexString(Leases[7]));
-        Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "0200000000000000", Convert.ToHexString(Leases[8]));
-        Assert.Equal("19010000" + "04000000" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "FFFFFFFFFFFFFFFF",
-            Convert.ToHexString(Leases[9]));
+        Assert.Equal(
+            "0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "FFFFFFFFFFFFFF7F",
+            Convert.ToHexString(Leases[3])
+        );
+        Assert.Equal(
+            "0B010000" + "03000000" + "0100000000000000" + "1000000000000000" + "FFFFFFFFFFFFFF7F",
+            Convert.ToHexString(Leases[7])
+        );
+        Assert.Equal(
+            "0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "0200000000000000",
+            Convert.ToHexString(Leases[8])
+        );
+        Assert.Equal(
+            "19010000" + "04000000" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "FFFFFFFFFFFFFFFF",
+            Convert.ToHexString(Leases[9])
+        );
     }
 
     [Fact]
     public void LocksFencesAndKeys_Encoded_HaveGoldenBytes()
     {
-        Assert.Equal("0C010100" + "03000000" + "E803000000000000" + "0000000000000000" + "02000000" + "00000000" + "6A6F62" + "6D65",
-            Convert.ToHexString(Leases[4]));
-        Assert.Equal("0C010600" + "03000000" + "0000000000000000" + "0500000000000000" + "00000000" + "01000000" + "6A6F62" + "09",
-            Convert.ToHexString(Leases[5]));
-        Assert.Equal("0D010000" + "05000000" + "0700000000000000" + "0900000000000000" + "6A6F622F35", Convert.ToHexString(Leases[^1]));
+        Assert.Equal(
+            "0C010100"
+                + "03000000"
+                + "E803000000000000"
+                + "0000000000000000"
+                + "02000000"
+                + "00000000"
+                + "6A6F62"
+                + "6D65",
+            Convert.ToHexString(Leases[4])
+        );
+        Assert.Equal(
+            "0C010600"
+                + "03000000"
+                + "0000000000000000"
+                + "0500000000000000"
+                + "00000000"
+                + "01000000"
+                + "6A6F62"
+                + "09",
+            Convert.ToHexString(Leases[5])
+        );
+        Assert.Equal(
+            "0D010000" + "05000000" + "0700000000000000" + "0900000000000000" + "6A6F622F35",
+            Convert.ToHexString(Leases[^1])
+        );
         Assert.Equal("0E010000" + "03000000" + "0700000000000000" + "6A6F62", Convert.ToHexString(Leases[6]));
-        Assert.Equal("0F010100" + SenderHex + "FF", Convert.ToHexString(GuardedCommand.Encode(Sender, new byte[] { 0xFF }).Span));
-        Assert.Equal("0F010700" + SenderHex + "0100000000000000" + "0300" + "352E32" + "0700000000000000" + "0300" + "6A6F62" + "FF",
-            Convert.ToHexString(GuardedCommand.Encode(Sender, new byte[] { 0xFF }, new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).Span));
+        Assert.Equal(
+            "0F010100" + SenderHex + "FF",
+            Convert.ToHexString(GuardedCommand.Encode(Sender, new byte[] { 0xFF }).Span)
+        );
+        Assert.Equal(
+            "0F010700"
+                + SenderHex
+                + "0100000000000000"
+                + "0300"
+                + "352E32"
+                + "0700000000000000"
+                + "0300"
+                + "6A6F62"
+                + "FF",
+            Convert.ToHexString(
+                GuardedCommand
+                    .Encode(Sender, new byte[] { 0xFF }, new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7))
+                    .Span
+            )
+        );
     }
 
     [Fact]
     public void SetQuota_Encoded_HasGoldenBytes() =>
-        Assert.Equal("16010000" + "02000000" + "0201000000000000" + "0000000000000010" + "612F", Convert.ToHexString(Samples[^1]));
+        Assert.Equal(
+            "16010000" + "02000000" + "0201000000000000" + "0000000000000010" + "612F",
+            Convert.ToHexString(Samples[^1])
+        );
 
     [Fact]
     public void SetClockAndRevert_Encoded_HaveGoldenBytes()
     {
-        Assert.Equal("17010000" + "02000000" + "0300000000000000" + "0504030201000000", Convert.ToHexString(Samples[^3]));
-        Assert.Equal("18010000" + "02000000" + "0100000000000000" + "0201000000000000" + "0100000000000000" + "612F", Convert.ToHexString(Samples[^2]));
+        Assert.Equal(
+            "17010000" + "02000000" + "0300000000000000" + "0504030201000000",
+            Convert.ToHexString(Samples[^3])
+        );
+        Assert.Equal(
+            "18010000" + "02000000" + "0100000000000000" + "0201000000000000" + "0100000000000000" + "612F",
+            Convert.ToHexString(Samples[^2])
+        );
     }
 
     [Fact]
@@ -151,13 +244,19 @@ public sealed class KvCommandTests
     public void ChangeSettings_InvalidChanges_AreRefused()
     {
         Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([]));
-        Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([Change("historyAge", 1), Change("historyAge", 2)]));
+        Assert.Throws<ArgumentException>(() =>
+            SettingsCommand.Encode([Change("historyAge", 1), Change("historyAge", 2)])
+        );
         foreach (KvSetting setting in KvSetting.All)
         {
             Assert.Null(KvCommand.Check(SettingsCommand.Encode([new KvSettingChange(setting, setting.Min)])));
             Assert.Null(KvCommand.Check(SettingsCommand.Encode([new KvSettingChange(setting, setting.Max)])));
-            Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([new KvSettingChange(setting, setting.Min - 1)]));
-            Assert.Throws<ArgumentException>(() => SettingsCommand.Encode([new KvSettingChange(setting, setting.Max + 1)]));
+            Assert.Throws<ArgumentException>(() =>
+                SettingsCommand.Encode([new KvSettingChange(setting, setting.Min - 1)])
+            );
+            Assert.Throws<ArgumentException>(() =>
+                SettingsCommand.Encode([new KvSettingChange(setting, setting.Max + 1)])
+            );
         }
     }
 
@@ -168,10 +267,20 @@ public sealed class KvCommandTests
         KeyRange range = KeyRange.Between("a"u8.ToArray(), "b"u8.ToArray());
         KvSettingChange[] changes = [Change("valueBytesMax", 9), Change("quotaBytes", 1 << 20)];
 
-        AssertSame(PutCommand.Encode("k"u8, "v"u8, condition, wantsPrevious: true), new PutCommand("k"u8, "v"u8, condition, wantsPrevious: true), 1);
-        AssertSame(DeleteCommand.Encode("k"u8, condition, wantsPrevious: true), new DeleteCommand("k"u8, condition, wantsPrevious: true));
+        AssertSame(
+            PutCommand.Encode("k"u8, "v"u8, condition, wantsPrevious: true),
+            new PutCommand("k"u8, "v"u8, condition, wantsPrevious: true),
+            1
+        );
+        AssertSame(
+            DeleteCommand.Encode("k"u8, condition, wantsPrevious: true),
+            new DeleteCommand("k"u8, condition, wantsPrevious: true)
+        );
         AssertSame(DeleteRangeCommand.Encode(range), new DeleteRangeCommand(range));
-        AssertSame(DeleteRangeCommand.Encode(KeyRange.From("a"u8.ToArray())), new DeleteRangeCommand(KeyRange.From("a"u8.ToArray())));
+        AssertSame(
+            DeleteRangeCommand.Encode(KeyRange.From("a"u8.ToArray())),
+            new DeleteRangeCommand(KeyRange.From("a"u8.ToArray()))
+        );
         AssertSame(CompactCommand.Encode(3), new CompactCommand(3));
         AssertSame(SettingsCommand.Encode(changes), new SettingsCommand(changes));
 
@@ -202,31 +311,38 @@ public sealed class KvCommandTests
     {
         byte[] sample = Samples[number];
         Assert.Null(KvCommand.Check(sample));
-        Assert.Equal(sample, sample[0] switch
-        {
-            1 => Put(sample),
-            2 => Delete(sample),
-            3 => DeleteRange(sample),
-            4 => Compact(sample),
-            5 => Settings(sample),
-            8 => Read<GrantLeaseCommand>(sample).ToBytes(),
-            9 => Read<RenewLeasesCommand>(sample).ToBytes(),
-            10 => Read<RevokeLeaseCommand>(sample).ToBytes(),
-            12 => Read<AcquireLockCommand>(sample).ToBytes(),
-            13 => Read<LeaveLockCommand>(sample).ToBytes(),
-            14 => Read<ReleaseLockCommand>(sample).ToBytes(),
-            15 => GuardedCommand.Encode(
-                Read<GuardedCommand>(sample).Credential, Read<GuardedCommand>(sample).Inner.ToArray(), Read<GuardedCommand>(sample).Guard)
-                .ToArray(),
-            17 => sample,
-            18 => Read<LoginCommand>(sample).ToBytes(),
-            22 => Read<SetQuotaCommand>(sample).ToBytes(),
-            23 => Read<SetClockCommand>(sample).ToBytes(),
-            24 => Read<RevertCommand>(sample).ToBytes(),
-            25 => Read<CheckpointLeasesCommand>(sample).ToBytes(),
-            26 => Read<IncrementCommand>(sample).ToBytes(),
-            _ => Read<ExpireLeasesCommand>(sample).ToBytes(),
-        });
+        Assert.Equal(
+            sample,
+            sample[0] switch
+            {
+                1 => Put(sample),
+                2 => Delete(sample),
+                3 => DeleteRange(sample),
+                4 => Compact(sample),
+                5 => Settings(sample),
+                8 => Read<GrantLeaseCommand>(sample).ToBytes(),
+                9 => Read<RenewLeasesCommand>(sample).ToBytes(),
+                10 => Read<RevokeLeaseCommand>(sample).ToBytes(),
+                12 => Read<AcquireLockCommand>(sample).ToBytes(),
+                13 => Read<LeaveLockCommand>(sample).ToBytes(),
+                14 => Read<ReleaseLockCommand>(sample).ToBytes(),
+                15 => GuardedCommand
+                    .Encode(
+                        Read<GuardedCommand>(sample).Credential,
+                        Read<GuardedCommand>(sample).Inner.ToArray(),
+                        Read<GuardedCommand>(sample).Guard
+                    )
+                    .ToArray(),
+                17 => sample,
+                18 => Read<LoginCommand>(sample).ToBytes(),
+                22 => Read<SetQuotaCommand>(sample).ToBytes(),
+                23 => Read<SetClockCommand>(sample).ToBytes(),
+                24 => Read<RevertCommand>(sample).ToBytes(),
+                25 => Read<CheckpointLeasesCommand>(sample).ToBytes(),
+                26 => Read<IncrementCommand>(sample).ToBytes(),
+                _ => Read<ExpireLeasesCommand>(sample).ToBytes(),
+            }
+        );
 
         static byte[] Put(byte[] sample)
         {
@@ -243,7 +359,9 @@ public sealed class KvCommandTests
         static byte[] DeleteRange(byte[] sample)
         {
             DeleteRangeCommand delete = Read<DeleteRangeCommand>(sample);
-            return DeleteRangeCommand.Encode(Bytes.Range(delete.Start.ToArray(), delete.HasEnd ? delete.End.ToArray() : null));
+            return DeleteRangeCommand.Encode(
+                Bytes.Range(delete.Start.ToArray(), delete.HasEnd ? delete.End.ToArray() : null)
+            );
         }
 
         static byte[] Compact(byte[] sample) => CompactCommand.Encode(Read<CompactCommand>(sample).Revision);
@@ -251,7 +369,10 @@ public sealed class KvCommandTests
         static byte[] Settings(byte[] sample)
         {
             KvLimits limits = Read<SettingsCommand>(sample).ApplyTo(KvLimits.Default);
-            return SettingsCommand.Encode([Change("quotaBytes", limits.QuotaBytes), Change("historyAge", limits.HistoryAgeMs)]);
+            return SettingsCommand.Encode([
+                Change("quotaBytes", limits.QuotaBytes),
+                Change("historyAge", limits.HistoryAgeMs),
+            ]);
         }
     }
 
@@ -292,9 +413,13 @@ public sealed class KvCommandTests
             }
         }
 
-        // A changed key, value or number is another valid command; a changed frame is hardly ever valid, except that some kinds have the same layout.
+        // A changed key, value or number is another valid command; a changed frame is hardly ever valid, except that
+        // some kinds have the same layout.
         const int alike = 4;
-        Assert.True(understood <= ((Samples[number].Length - 8) * 255) + alike, $"{understood} changes were understood");
+        Assert.True(
+            understood <= ((Samples[number].Length - 8) * 255) + alike,
+            $"{understood} changes were understood"
+        );
     }
 
     [Theory]
@@ -360,8 +485,13 @@ public sealed class KvCommandTests
             {
                 foreach (byte[] sample in Samples)
                 {
-                    // A renewal needs memory for its list of leases, a change of roles for them, and the others for a name, key or prefix.
-                    count += sample[0] is 9 or 12 or 13 or 14 or 15 or 17 or 22 or 24 or 26 || KvCommand.Check(sample) is null ? 1 : 0;
+                    // A renewal needs memory for its list of leases, a change of roles for them, and the others for a
+                    // name, key or prefix.
+                    count +=
+                        sample[0] is 9 or 12 or 13 or 14 or 15 or 17 or 22 or 24 or 26
+                        || KvCommand.Check(sample) is null
+                            ? 1
+                            : 0;
                 }
             }
 
@@ -377,10 +507,16 @@ public sealed class KvCommandTests
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode(tooLong, "v"u8));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteCommand.Encode(tooLong));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.From(tooLong)));
-        Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.Between("a"u8.ToArray(), tooLong)));
-        Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode("k"u8, new byte[HardLimits.MaxValueBytes + 1]));
+        Assert.Throws<ArgumentOutOfRangeException>(() =>
+            DeleteRangeCommand.Encode(KeyRange.Between("a"u8.ToArray(), tooLong))
+        );
+        Assert.Throws<ArgumentOutOfRangeException>(() =>
+            PutCommand.Encode("k"u8, new byte[HardLimits.MaxValueBytes + 1])
+        );
         Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.Exists, 1)));
-        Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.ModRevisionIs, -1)));
+        Assert.Throws<ArgumentException>(() =>
+            DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.ModRevisionIs, -1))
+        );
         Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition((KvConditionKind)4, 0)));
         Assert.Throws<ArgumentOutOfRangeException>(() => CompactCommand.Encode(-1));
         Assert.Null(KvCommand.Check(PutCommand.Encode(tooLong.AsSpan(1), "v"u8)));

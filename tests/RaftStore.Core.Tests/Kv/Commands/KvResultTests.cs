@@ -4,7 +4,14 @@ namespace RaftStore.Kv.Tests.Commands;
 
 public sealed class KvResultTests
 {
-    private static readonly KvItem Item = new("key"u8.ToArray(), "value"u8.ToArray(), CreateRevision: 3, ModRevision: 5, Version: 2, Lease: 0);
+    private static readonly KvItem Item = new(
+        "key"u8.ToArray(),
+        "value"u8.ToArray(),
+        CreateRevision: 3,
+        ModRevision: 5,
+        Version: 2,
+        Lease: 0
+    );
 
     private static readonly KvResult[] Samples =
     [
@@ -32,11 +39,24 @@ public sealed class KvResultTests
     {
         Assert.Equal(
             "01000000" + "00000000" + "0807060504030201" + "0900000000000000" + "0000000000000000",
-            Convert.ToHexString(Bytes.Of(Samples[0])));
+            Convert.ToHexString(Bytes.Of(Samples[0]))
+        );
         Assert.Equal(
-            "01010100" + "00000000" + "0500000000000000" + "0000000000000000" + "0000000000000000"
-            + "03000000" + "05000000" + "0300000000000000" + "0500000000000000" + "0200000000000000" + "0000000000000000" + "6B6579" + "76616C7565",
-            Convert.ToHexString(Bytes.Of(Samples[1])));
+            "01010100"
+                + "00000000"
+                + "0500000000000000"
+                + "0000000000000000"
+                + "0000000000000000"
+                + "03000000"
+                + "05000000"
+                + "0300000000000000"
+                + "0500000000000000"
+                + "0200000000000000"
+                + "0000000000000000"
+                + "6B6579"
+                + "76616C7565",
+            Convert.ToHexString(Bytes.Of(Samples[1]))
+        );
     }
 
     [Theory]
@@ -62,7 +82,9 @@ public sealed class KvResultTests
         }
 
         Assert.True(KvResult.TryRead(Bytes.Of(result), out _));
-        Assert.False(KvResult.TryRead(Bytes.Of(new KvResult(KvStatus.Done, 1, 0, 0, null) { Parts = [result] }), out _));
+        Assert.False(
+            KvResult.TryRead(Bytes.Of(new KvResult(KvStatus.Done, 1, 0, 0, null) { Parts = [result] }), out _)
+        );
     }
 
     [Theory]
@@ -110,9 +132,10 @@ public sealed class KvResultTests
     }
 
     [Fact]
-    public void Write_TargetTooShort_IsRefused() => Assert.Throws<ArgumentException>(() => Samples[1].Write(new byte[Samples[1].EncodedBytes - 1]));
+    public void Write_TargetTooShort_IsRefused() =>
+        Assert.Throws<ArgumentException>(() => Samples[1].Write(new byte[Samples[1].EncodedBytes - 1]));
 
-    private static string Describe(KvResult result)
-        => $"{result.Status} r{result.Revision} v{result.Version} d{result.Deleted} {(result.Previous is { } item ? Bytes.Describe(item) : null)} "
-            + $"[{string.Join(", ", result.Parts.Select(Describe))}]";
+    private static string Describe(KvResult result) =>
+        $"{result.Status} r{result.Revision} v{result.Version} d{result.Deleted} {(result.Previous is { } item ? Bytes.Describe(item) : null)} "
+        + $"[{string.Join(", ", result.Parts.Select(Describe))}]";
 }

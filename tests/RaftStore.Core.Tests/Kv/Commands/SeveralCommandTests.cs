@@ -6,7 +6,10 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Commands;
 
-/// <summary>A command that consists of others, as a transaction will. It shows that the interfaces of commands and entries are sufficient.</summary>
+/// <summary>
+/// A command that consists of others, as a transaction will. It shows that the interfaces of commands and entries are
+/// sufficient.
+/// </summary>
 public sealed class SeveralCommandTests
 {
     [Theory]
@@ -17,7 +20,11 @@ public sealed class SeveralCommandTests
     {
         KvState state = new(KvLimits.Default);
         ApplyContext entry = new(state);
-        ApplyWhole(entry, 1, [.. Enumerable.Range(0, 20).Select(number => PutCommand.Encode(Bytes.Numbered("a", number), "1"u8))]);
+        ApplyWhole(
+            entry,
+            1,
+            [.. Enumerable.Range(0, 20).Select(number => PutCommand.Encode(Bytes.Numbered("a", number), "1"u8))]
+        );
 
         byte[][] operations =
         [
@@ -30,16 +37,27 @@ public sealed class SeveralCommandTests
 
         Assert.Equal(3, state.Revision);
         Assert.All(entry.Result.Parts.Append(entry.Result), result => Assert.Equal(3, result.Revision));
-        Assert.Equal([KvStatus.Done, KvStatus.Done, KvStatus.ConditionFailed, KvStatus.Done], entry.Result.Parts.Select(part => part.Status));
+        Assert.Equal(
+            [KvStatus.Done, KvStatus.Done, KvStatus.ConditionFailed, KvStatus.Done],
+            entry.Result.Parts.Select(part => part.Status)
+        );
         Assert.Equal([0, 20, 0, 0], entry.Result.Parts.Select(part => part.Deleted));
         Assert.Equal(1, state.Versions.Index.Root.LiveKeys);
         Assert.Equal(versionsAtOnce < int.MaxValue, calls > 1);
     }
 
-    private static int ApplyWhole(ApplyContext entry, long index, byte[][] operations, int versionsAtOnce = int.MaxValue)
+    private static int ApplyWhole(
+        ApplyContext entry,
+        long index,
+        byte[][] operations,
+        int versionsAtOnce = int.MaxValue
+    )
     {
         entry.Begin(index, 0);
-        entry.Result = new CommandKind<SeveralCommand>().Apply([SeveralCommand.Kind, .. operations.SelectMany(WithLength)], entry);
+        entry.Result = new CommandKind<SeveralCommand>().Apply(
+            [SeveralCommand.Kind, .. operations.SelectMany(WithLength)],
+            entry
+        );
         int calls = 1;
         for (int maxVersions = versionsAtOnce; !entry.Continue(ref maxVersions); maxVersions = versionsAtOnce)
         {

@@ -101,7 +101,8 @@ public sealed class StateExporterTests
         Assert.Throws<KvInvariantException>(() => Copy(reader, () => { }));
     }
 
-    private static void Apply(KvStore store, long timeMs, ReadOnlySpan<byte> command) => store.ApplyNext(command, timeMs);
+    private static void Apply(KvStore store, long timeMs, ReadOnlySpan<byte> command) =>
+        store.ApplyNext(command, timeMs);
 
     private static (KvStore Store, KvSnapshotInfo Facts) Copy(KvReader reader, Action betweenSteps)
     {
@@ -112,7 +113,9 @@ public sealed class StateExporterTests
             items.Add(item.ToItem());
             return true;
         };
-        foreach (object? _ in exporter.Prepare().Concat(exporter.VisitValues(collect)).Concat(exporter.WriteAnnex(annex)))
+        foreach (
+            object? _ in exporter.Prepare().Concat(exporter.VisitValues(collect)).Concat(exporter.WriteAnnex(annex))
+        )
         {
             betweenSteps();
         }
@@ -123,7 +126,14 @@ public sealed class StateExporterTests
         importer.UseAnnex(() => blocks.Dequeue());
         foreach (KvItem item in Enumerable.Reverse(items))
         {
-            importer.AddKey([.. item.Key.Span, .. item.Value.Span], item.Key.Length, item.CreateRevision, item.ModRevision, item.Version, item.Lease);
+            importer.AddKey(
+                [.. item.Key.Span, .. item.Value.Span],
+                item.Key.Length,
+                item.CreateRevision,
+                item.ModRevision,
+                item.Version,
+                item.Lease
+            );
         }
 
         (KvStore? store, KvSnapshotInfo facts) = importer.Complete(reader.View.Revision);
@@ -131,9 +141,12 @@ public sealed class StateExporterTests
     }
 
     private static string[] Describe(KvView view) =>
-    [
-        .. view.ItemsAt(view.Revision).Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}"),
-        .. view.Summary.Tables.Filled.Where(table => table is not ClockView).Select(table => $"{table.Id} {table.Hash}"),
-        $"{view.Revision} {view.AppliedIndex} {view.ClusterTimeMs} {view.LiveBytes}",
-    ];
+        [
+            .. view.ItemsAt(view.Revision)
+                .Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}"),
+            .. view
+                .Summary.Tables.Filled.Where(table => table is not ClockView)
+                .Select(table => $"{table.Id} {table.Hash}"),
+            $"{view.Revision} {view.AppliedIndex} {view.ClusterTimeMs} {view.LiveBytes}",
+        ];
 }

@@ -8,7 +8,10 @@ using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.History;
 
-/// <summary>The times and authors of changes. Each test starts with the key <c>old</c>, which was written before any leader gave its clock.</summary>
+/// <summary>
+/// The times and authors of changes. Each test starts with the key <c>old</c>, which was written before any leader gave
+/// its clock.
+/// </summary>
 public sealed class AttributionTests
 {
     private const long StartMs = 1_700_000_000_000;
@@ -34,10 +37,21 @@ public sealed class AttributionTests
 
         Restart();
 
-        Attribution[] kept = [View.AttributionOf("old"u8), View.AttributionOf("anonymous"u8), View.AttributionOf("b"u8)];
+        Attribution[] kept =
+        [
+            View.AttributionOf("old"u8),
+            View.AttributionOf("anonymous"u8),
+            View.AttributionOf("b"u8),
+        ];
         Assert.Equal([default, new(StartMs + 10, 0), new(StartMs + 20, 4)], kept);
-        Assert.Equal([new(AuthorKind.Unknown, "unknown"), new(AuthorKind.Anonymous, "anonymous"), new Author(AuthorKind.User, "user4")],
-            kept.Select(attribution => View.AuthorOf(attribution)));
+        Assert.Equal(
+            [
+                new(AuthorKind.Unknown, "unknown"),
+                new(AuthorKind.Anonymous, "anonymous"),
+                new Author(AuthorKind.User, "user4"),
+            ],
+            kept.Select(attribution => View.AuthorOf(attribution))
+        );
     }
 
     [Fact]
@@ -45,7 +59,11 @@ public sealed class AttributionTests
     {
         byte[] snapshot = SnapshotBytes.Write(View);
 
-        Assert.Distinct([HashOfPut(elapsedMs: 0, account: 3), HashOfPut(elapsedMs: 0, account: 4), HashOfPut(elapsedMs: 1, account: 3)]);
+        Assert.Distinct([
+            HashOfPut(elapsedMs: 0, account: 3),
+            HashOfPut(elapsedMs: 0, account: 4),
+            HashOfPut(elapsedMs: 1, account: 3),
+        ]);
 
         string HashOfPut(long elapsedMs, long account)
         {
@@ -84,15 +102,31 @@ public sealed class AttributionTests
         Restart();
 
         using KvReader reader = _store.OpenReader()!;
-        ChangeLogPage page = new(reader, KeyRange.From(default), since: View.Revision - 3, View.Revision, maxRevisions: 10, maxChanges: 1);
+        ChangeLogPage page = new(
+            reader,
+            KeyRange.From(default),
+            since: View.Revision - 3,
+            View.Revision,
+            maxRevisions: 10,
+            maxChanges: 1
+        );
         Assert.False(page.Step());
-        Assert.Equal([(new(StartMs + 60_000, 0), 0), (new(StartMs + 60_000, Attribution.LeaseExpiry), 1), (new Attribution(StartMs, 4), 0L)],
-            page.Revisions.Select(revision => (revision.Attribution, revision.Changes[0].Lease)));
+        Assert.Equal(
+            [
+                (new(StartMs + 60_000, 0), 0),
+                (new(StartMs + 60_000, Attribution.LeaseExpiry), 1),
+                (new Attribution(StartMs, 4), 0L),
+            ],
+            page.Revisions.Select(revision => (revision.Attribution, revision.Changes[0].Lease))
+        );
         Assert.Equal(AuthorKind.LeaseExpiry, View.AuthorOf(page.Revisions[1].Attribution).Kind);
     }
 
     private void Restart() => _store = SnapshotBytes.Load(SnapshotBytes.Write(View));
 
-    private void Apply(byte[] command, long elapsedMs = 0, long account = 0) => Assert.Equal(
-        KvStatus.Done, new Step(account == 0 ? command : Guards.As(account, command).ToArray(), elapsedMs).ApplyTo(_store).Status);
+    private void Apply(byte[] command, long elapsedMs = 0, long account = 0) =>
+        Assert.Equal(
+            KvStatus.Done,
+            new Step(account == 0 ? command : Guards.As(account, command).ToArray(), elapsedMs).ApplyTo(_store).Status
+        );
 }

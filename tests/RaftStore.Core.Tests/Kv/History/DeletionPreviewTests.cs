@@ -7,7 +7,10 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.History;
 
-/// <summary>The preview of a deletion is compared with what happens to the real deletion and its undo, on both sides of each limit.</summary>
+/// <summary>
+/// The preview of a deletion is compared with what happens to the real deletion and its undo, on both sides of each
+/// limit.
+/// </summary>
 public sealed class DeletionPreviewTests
 {
     private const int QuotaBytes = 64 << 10;
@@ -21,12 +24,14 @@ public sealed class DeletionPreviewTests
     [Theory]
     [InlineData(4 * KvLimits.TombstoneBytes, true)]
     [InlineData((4 * KvLimits.TombstoneBytes) - 1, false)]
-    public void Preview_InAFullStore_IsRight(int freeBytes, bool isUndoable) => AssertRight(isUndoable, valueBytes: 100, freeBytes);
+    public void Preview_InAFullStore_IsRight(int freeBytes, bool isUndoable) =>
+        AssertRight(isUndoable, valueBytes: 100, freeBytes);
 
     [Theory]
     [InlineData(4 * 11, true)]
     [InlineData((4 * 11) - 1, false)]
-    public void Preview_AtTheCostLimit_IsRight(int maxCost, bool isUndoable) => AssertRight(isUndoable, valueBytes: 300, maxCost: maxCost);
+    public void Preview_AtTheCostLimit_IsRight(int maxCost, bool isUndoable) =>
+        AssertRight(isUndoable, valueBytes: 300, maxCost: maxCost);
 
     private static void AssertRight(bool isUndoable, int valueBytes, int freeBytes = 1000, int maxCost = 1000)
     {
@@ -35,17 +40,23 @@ public sealed class DeletionPreviewTests
         Apply(StoreWriting.Setting("quotaBytes", QuotaBytes));
         Apply(StoreWriting.Setting("requestCostMax", maxCost));
         Assert.All(Enumerable.Range(0, 4), key => Apply(PutCommand.Encode(Bytes.Of($"a/{key}"), new byte[valueBytes])));
-        Apply(PutCommand.Encode("b"u8, new byte[QuotaBytes - store.Current.LiveBytes - freeBytes - KvLimits.VersionOverheadBytes - 1]));
+        Apply(
+            PutCommand.Encode(
+                "b"u8,
+                new byte[QuotaBytes - store.Current.LiveBytes - freeBytes - KvLimits.VersionOverheadBytes - 1]
+            )
+        );
         using KvReader reader = store.OpenReader()!;
         DeletionPreview preview = new(reader, range);
-        while (preview.Step())
-        {
-        }
+        while (preview.Step()) { }
 
         Apply(new DeleteRangeCommand(range).ToBytes());
         KvStatus undo = new Step(RevertCommand.Undo(default, store.Current.Revision).ToBytes()).ApplyTo(store).Status;
 
-        Assert.Equal((isUndoable, isUndoable), (preview.HasRoomForUndo && preview.UndoCost <= maxCost, undo == KvStatus.Done));
+        Assert.Equal(
+            (isUndoable, isUndoable),
+            (preview.HasRoomForUndo && preview.UndoCost <= maxCost, undo == KvStatus.Done)
+        );
 
         void Apply(byte[] command) => Assert.Equal(KvStatus.Done, new Step(command).ApplyTo(store).Status);
     }

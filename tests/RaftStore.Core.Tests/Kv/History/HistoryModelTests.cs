@@ -11,8 +11,10 @@ using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.History;
 
-/// <summary>Reverts, previews, diffs and logs of random histories, compared with <see cref="NaiveHistory"/>. The store changes between the steps of a
-/// page.</summary>
+/// <summary>
+/// Reverts, previews, diffs and logs of random histories, compared with <see cref="NaiveHistory"/>. The store changes
+/// between the steps of a page.
+/// </summary>
 public sealed class HistoryModelTests
 {
     private const long StartMs = 1_700_000_000_000;
@@ -23,7 +25,12 @@ public sealed class HistoryModelTests
     // The long values are compressed, and differ only in their last byte.
     private static readonly string[] Values = ["", "x", "y", new string('z', 400) + "1", new string('z', 400) + "2"];
 
-    private static readonly KeyRange[] SomeKeys = [Bytes.Range("a000050", "b000120"), Bytes.Range("b000150", "b000151"), Bytes.Range("b000180", "e")];
+    private static readonly KeyRange[] SomeKeys =
+    [
+        Bytes.Range("a000050", "b000120"),
+        Bytes.Range("b000150", "b000151"),
+        Bytes.Range("b000180", "e"),
+    ];
 
     private readonly NaiveHistory _model = new();
     private readonly HashSet<string> _seen = [];
@@ -44,7 +51,11 @@ public sealed class HistoryModelTests
         (_random, _keysPerPrefix) = (new Random(seed), keysPerPrefix);
         new Step(new SetClockCommand(StartMs).ToBytes()).ApplyTo(_store);
         Array.ForEach([1, 2], id => Apply(new GrantLeaseCommand(id, TtlMs: 60_000).Encode()));
-        foreach (string[] keys in "abc".SelectMany(letter => Enumerable.Range(0, keysPerPrefix).Select(number => KeyOf(letter, number))).Chunk(100))
+        foreach (
+            string[] keys in "abc"
+                .SelectMany(letter => Enumerable.Range(0, keysPerPrefix).Select(number => KeyOf(letter, number)))
+                .Chunk(100)
+        )
         {
             Put(keys, lease: 0);
         }
@@ -58,9 +69,14 @@ public sealed class HistoryModelTests
             _store = round % 60 == 0 ? SnapshotBytes.Load(SnapshotBytes.Write(View)) : _store;
         }
 
-        Assert.Equal(_model.Items.Select(pair => (pair.Key, pair.Value)), View.ItemsAt(View.Revision).Select(item => (Bytes.Text(item.Key), Naive(item))));
         Assert.Equal(
-            ["diff had pages", "leased keys left", "log had pages", "refused", "reverted", "undo refused", "undone"], _seen.Order(StringComparer.Ordinal));
+            _model.Items.Select(pair => (pair.Key, pair.Value)),
+            View.ItemsAt(View.Revision).Select(item => (Bytes.Text(item.Key), Naive(item)))
+        );
+        Assert.Equal(
+            ["diff had pages", "leased keys left", "log had pages", "refused", "reverted", "undo refused", "undone"],
+            _seen.Order(StringComparer.Ordinal)
+        );
     }
 
     private static string KeyOf(char letter, int number) => Bytes.Text(Bytes.Numbered($"{letter}", number));
@@ -72,7 +88,10 @@ public sealed class HistoryModelTests
     private void Write()
     {
         // Half of the writes meet among the first keys. Some create keys after the last one.
-        (char letter, int first) = ("abc"[_random.Next(3)], _random.Next(_random.Next(2) == 0 ? 200 : _keysPerPrefix + 50));
+        (char letter, int first) = (
+            "abc"[_random.Next(3)],
+            _random.Next(_random.Next(2) == 0 ? 200 : _keysPerPrefix + 50)
+        );
         int count = 1 + _random.Next(_random.Next(3) == 0 ? 100 : 4);
         string[] keys = [.. Enumerable.Range(first, count).Select(number => KeyOf(letter, number))];
         long lease = _random.Next(1, 3);
@@ -91,7 +110,9 @@ public sealed class HistoryModelTests
                 break;
             case 10:
                 Apply(new RevokeLeaseCommand(lease).Encode());
-                Record(_model.Items.Where(pair => pair.Value.Lease == lease).Select(pair => (pair.Key, (NaiveItem?)null)));
+                Record(
+                    _model.Items.Where(pair => pair.Value.Lease == lease).Select(pair => (pair.Key, (NaiveItem?)null))
+                );
                 Apply(new GrantLeaseCommand(lease, TtlMs: 60_000).Encode());
                 break;
             default:
@@ -102,11 +123,20 @@ public sealed class HistoryModelTests
 
     private void Put(string[] keys, long lease)
     {
-        (string Key, NaiveItem? Item)[] writes = [.. keys.Select(key => (key, (NaiveItem?)new NaiveItem(Values[_random.Next(Values.Length)], lease)))];
+        (string Key, NaiveItem? Item)[] writes =
+        [
+            .. keys.Select(key => (key, (NaiveItem?)new NaiveItem(Values[_random.Next(Values.Length)], lease))),
+        ];
         KvOperations puts = new();
         foreach ((string key, NaiveItem? item) in writes)
         {
-            puts.Put(new PutCommand(Bytes.Of(key), Bytes.Of(item!.Value), lease: lease == 0 ? LeaseBinding.None : LeaseBinding.Of(lease)));
+            puts.Put(
+                new PutCommand(
+                    Bytes.Of(key),
+                    Bytes.Of(item!.Value),
+                    lease: lease == 0 ? LeaseBinding.None : LeaseBinding.Of(lease)
+                )
+            );
         }
 
         Apply(puts.ToTransaction().Encode());
@@ -125,26 +155,40 @@ public sealed class HistoryModelTests
 
         (long before, bool isCompacted) = (View.Revision, to < View.CompactedRevision);
 
-        KvResult result = Apply(new RevertCommand(Bytes.Of(prefix), to, isConditional ? previewed : long.MaxValue).Encode());
+        KvResult result = Apply(
+            new RevertCommand(Bytes.Of(prefix), to, isConditional ? previewed : long.MaxValue).Encode()
+        );
 
-        (string Key, NaiveItem? Item)[] plan = result.Status == KvStatus.Done ? _model.PlanRevert(prefix, to, before) : [];
+        (string Key, NaiveItem? Item)[] plan =
+            result.Status == KvStatus.Done ? _model.PlanRevert(prefix, to, before) : [];
         Record(plan);
         Assert.Equal(isCompacted, result.Status == KvStatus.AlreadyCompacted);
         if (result.Status == KvStatus.RangeChanged)
         {
             // Keys that have a lease whenever they exist must not fail the condition.
             Assert.True(isConditional);
-            Assert.Contains(_model.ChangesBetween(prefix, previewed, before), change => change.HasVersionWithoutLease
-                || _model.Compare(change.Key, to, before)[0].Before?.Lease == 0);
+            Assert.Contains(_model.ChangesBetween(prefix, previewed, before), change =>
+                change.HasVersionWithoutLease || _model.Compare(change.Key, to, before)[0].Before?.Lease == 0
+            );
             _seen.Add("refused");
         }
         else if (!isCompacted)
         {
             Assert.Equal((KvStatus.Done, View.Revision), (result.Status, result.Revision));
-            Assert.Equal((plan.Count(write => write.Item is not null), plan.Count(write => write.Item is null)), ((int)result.Version, (int)result.Deleted));
+            Assert.Equal(
+                (plan.Count(write => write.Item is not null), plan.Count(write => write.Item is null)),
+                ((int)result.Version, (int)result.Deleted)
+            );
             Assert.Equal(_model.PlanRevert(prefix, to, isConditional ? previewed : before), plan);
-            Assert.DoesNotContain(_model.Compare(prefix, previewed, before), change => isConditional && change.HasVersionWithoutLease);
-            Assert.All(plan, write => Assert.Equal(write.Item, View.TryGet(Bytes.Of(write.Key), View.Revision, out KvItem item) ? Naive(item) : null));
+            Assert.DoesNotContain(_model.Compare(prefix, previewed, before), change =>
+                isConditional && change.HasVersionWithoutLease
+            );
+            Assert.All(plan, write =>
+                Assert.Equal(
+                    write.Item,
+                    View.TryGet(Bytes.Of(write.Key), View.Revision, out KvItem item) ? Naive(item) : null
+                )
+            );
             See("reverted", plan.Length > 0);
         }
     }
@@ -176,7 +220,12 @@ public sealed class HistoryModelTests
         Record(undone.Select(change => (change.Key, change.Before)));
         Assert.Equal((KvStatus.Done, undone.Length), (result.Status, (int)(result.Version + result.Deleted)));
         Assert.DoesNotContain(undone, change => later.Contains(change.Key));
-        Assert.All(undone, change => Assert.Equal(change.Before, View.TryGet(Bytes.Of(change.Key), View.Revision, out KvItem item) ? Naive(item) : null));
+        Assert.All(undone, change =>
+            Assert.Equal(
+                change.Before,
+                View.TryGet(Bytes.Of(change.Key), View.Revision, out KvItem item) ? Naive(item) : null
+            )
+        );
         See("undone", undone.Length > 0 && later.Count > 0);
     }
 
@@ -191,8 +240,12 @@ public sealed class HistoryModelTests
         string[] leased = [.. written.Where(change => change.Differs && change.HasLease).Select(change => change.Key)];
         Assert.Equal<long>(
             [plan.Count(write => write.Item is not null), plan.Count(write => write.Item is null), leased.Length],
-            [preview.Puts, preview.Deletes, preview.Leased]);
-        Assert.Equal(written.Sum(change => 8 + ((change.Key.Length + (change.Before?.Value.Length ?? 0)) / 128)), preview.Cost);
+            [preview.Puts, preview.Deletes, preview.Leased]
+        );
+        Assert.Equal(
+            written.Sum(change => 8 + ((change.Key.Length + (change.Before?.Value.Length ?? 0)) / 128)),
+            preview.Cost
+        );
         Assert.Equal(leased.Take(RevertPreview.MaxLeasedKeys), preview.LeasedKeys.Select(key => Bytes.Text(key)));
         See("leased keys left", leased.Length > 0);
     }
@@ -200,7 +253,12 @@ public sealed class HistoryModelTests
     private void CheckDiff()
     {
         using KvReader reader = OpenReader();
-        (string prefix, long from, long to, int maxKeys) = (DrawPrefix(), DrawRevision(), DrawRevision(), _random.Next(1, 100));
+        (string prefix, long from, long to, int maxKeys) = (
+            DrawPrefix(),
+            DrawRevision(),
+            DrawRevision(),
+            _random.Next(1, 100)
+        );
         List<string> keys = [];
         DiffCursor? next = null;
         do
@@ -211,22 +269,34 @@ public sealed class HistoryModelTests
             next = page.Next;
             Assert.InRange(page.Keys.Count, next is null ? 0 : maxKeys, maxKeys);
             See("diff had pages", next is not null);
-        }
-        while (next is not null);
+        } while (next is not null);
 
-        IEnumerable<NaiveChange> expected = _model.Compare(prefix, Math.Min(from, to), Math.Max(from, to)).Where(change => change.Differs);
-        Assert.Equal(expected.Select(change => change.Key).Where(key => reader.View.Permissions.MayRead(Bytes.Of(key))), keys);
+        IEnumerable<NaiveChange> expected = _model
+            .Compare(prefix, Math.Min(from, to), Math.Max(from, to))
+            .Where(change => change.Differs);
+        Assert.Equal(
+            expected.Select(change => change.Key).Where(key => reader.View.Permissions.MayRead(Bytes.Of(key))),
+            keys
+        );
     }
 
     private void CheckLog()
     {
         using KvReader reader = OpenReader();
-        (string prefix, long since, int maxRevisions, int maxChanges) = (DrawPrefix(), DrawRevision(), _random.Next(1, 4), _random.Next(6));
+        (string prefix, long since, int maxRevisions, int maxChanges) = (
+            DrawPrefix(),
+            DrawRevision(),
+            _random.Next(1, 4),
+            _random.Next(6)
+        );
         (long until, int minDeletes) = (Math.Max(since, View.Revision - _random.Next(4)), _random.Next(4) == 0 ? 2 : 0);
         List<LoggedRevision> logged = [];
-        for (long? next = until; next is not null;)
+        for (long? next = until; next is not null; )
         {
-            ChangeLogPage page = new(reader, RangeOf(prefix), since, next.Value, maxRevisions, maxChanges) { MinDeletes = minDeletes };
+            ChangeLogPage page = new(reader, RangeOf(prefix), since, next.Value, maxRevisions, maxChanges)
+            {
+                MinDeletes = minDeletes,
+            };
             Run(page.Step);
             logged.AddRange(page.Revisions);
             next = page.Next;
@@ -234,31 +304,54 @@ public sealed class HistoryModelTests
             See("log had pages", next is not null);
         }
 
-        IEnumerable<long> revisions = Enumerable.Range(0, (int)(until - since)).Select(age => until - age)
-            .Where(revision => Shown(revision) is [_, ..] shown && shown.Count(change => change.After is null) >= minDeletes);
+        IEnumerable<long> revisions = Enumerable
+            .Range(0, (int)(until - since))
+            .Select(age => until - age)
+            .Where(revision =>
+                Shown(revision) is [_, ..] shown && shown.Count(change => change.After is null) >= minDeletes
+            );
         Assert.Equal(revisions, logged.Select(revision => revision.Revision));
         foreach (LoggedRevision revision in logged)
         {
             NaiveChange[] shown = Shown(revision.Revision);
             int deletes = shown.Count(change => change.After is null);
-            Assert.Equal((_model.AttributionOf(revision.Revision), shown.Length - deletes, deletes),
-                (revision.Attribution, (int)revision.Puts, (int)revision.Deletes));
             Assert.Equal(
-                shown.Take(maxChanges).Select(change => (change.Key, change.After is null, change.After?.Value.Length ?? 0, change.After?.Lease ?? 0)),
-                revision.Changes.Select(change => (Bytes.Text(change.Key), change.Version == 0, change.ValueBytes, change.Lease)));
-            string shared = shown.Aggregate(shown[0].Key, (common, change) => common[..common.AsSpan().CommonPrefixLength(change.Key)]);
+                (_model.AttributionOf(revision.Revision), shown.Length - deletes, deletes),
+                (revision.Attribution, (int)revision.Puts, (int)revision.Deletes)
+            );
+            Assert.Equal(
+                shown
+                    .Take(maxChanges)
+                    .Select(change =>
+                        (change.Key, change.After is null, change.After?.Value.Length ?? 0, change.After?.Lease ?? 0)
+                    ),
+                revision.Changes.Select(change =>
+                    (Bytes.Text(change.Key), change.Version == 0, change.ValueBytes, change.Lease)
+                )
+            );
+            string shared = shown.Aggregate(shown[0].Key, (common, change) =>
+                common[..common.AsSpan().CommonPrefixLength(change.Key)]
+            );
             Assert.Equal(shown.Length > maxChanges ? Bytes.Of(shared) : null, revision.CommonPrefix);
         }
 
         NaiveChange[] Shown(long revision) =>
-            [.. _model.ChangesBetween(prefix, revision - 1, revision).Where(change => reader.View.Permissions.MayRead(Bytes.Of(change.Key)))];
+            [
+                .. _model
+                    .ChangesBetween(prefix, revision - 1, revision)
+                    .Where(change => reader.View.Permissions.MayRead(Bytes.Of(change.Key))),
+            ];
     }
 
     /// <summary>Half of the readers may read only parts of each prefix.</summary>
     private KvReader OpenReader()
     {
         KvReader reader = _store.OpenReader()!;
-        AuthRole role = new("some", [.. SomeKeys.Select(keys => new KeyPermission(keys, KeyAccess.Read))], AdminPermissions.None);
+        AuthRole role = new(
+            "some",
+            [.. SomeKeys.Select(keys => new KeyPermission(keys, KeyAccess.Read))],
+            AdminPermissions.None
+        );
         reader.Restrict(View.For(_random.Next(2) == 0 ? AccountPermissions.All : AccountPermissions.Of([role])));
         return reader;
     }
@@ -271,8 +364,7 @@ public sealed class HistoryModelTests
             {
                 Write();
             }
-        }
-        while (step());
+        } while (step());
     }
 
     private string DrawPrefix() => Prefixes[_random.Next(Prefixes.Length)];
@@ -281,10 +373,15 @@ public sealed class HistoryModelTests
 
     private void See(string situation, bool occurs) => _seen.UnionWith(occurs ? [situation] : []);
 
-    /// <summary>Applies a command for one of a few accounts. Some entries are applied in the smallest slices, and reclaim no memory.</summary>
+    /// <summary>
+    /// Applies a command for one of a few accounts. Some entries are applied in the smallest slices, and reclaim no
+    /// memory.
+    /// </summary>
     private KvResult Apply(ReadOnlyMemory<byte> command) =>
-        new Step(Guards.As(AccountAt(View.AppliedIndex + 1), command.Span).ToArray(), ElapsedMs: 3)
-            .ApplyTo(_store, sliceVersions: _random.Next(3) == 0 ? 1 : int.MaxValue);
+        new Step(Guards.As(AccountAt(View.AppliedIndex + 1), command.Span).ToArray(), ElapsedMs: 3).ApplyTo(
+            _store,
+            sliceVersions: _random.Next(3) == 0 ? 1 : int.MaxValue
+        );
 
     private static long AccountAt(long index) => 2 + (index % 5);
 

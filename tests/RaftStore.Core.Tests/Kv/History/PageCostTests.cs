@@ -20,7 +20,14 @@ public sealed class PageCostTests
         {
             using KvStore store = Fill(Enumerable.Range(0, revisions));
             using KvReader reader = store.OpenReader()!;
-            ChangeLogPage page = new(reader, Everything, since: 0, reader.View.Revision, maxRevisions: 1000, maxChanges: 10);
+            ChangeLogPage page = new(
+                reader,
+                Everything,
+                since: 0,
+                reader.View.Revision,
+                maxRevisions: 1000,
+                maxChanges: 10
+            );
             int steps = CountSteps(page.Step);
             Assert.Equal((1000, reader.View.Revision - 1000), (page.Revisions.Count, page.Next));
             return steps;
@@ -32,7 +39,13 @@ public sealed class PageCostTests
     {
         using KvStore store = Fill([.. Enumerable.Range(0, 40_000), 20_000]);
         using KvReader reader = store.OpenReader()!;
-        DiffPage page = new(reader, Everything, (reader.View.Revision - 1, reader.View.Revision), maxKeys: 10, keysOnly: true);
+        DiffPage page = new(
+            reader,
+            Everything,
+            (reader.View.Revision - 1, reader.View.Revision),
+            maxKeys: 10,
+            keysOnly: true
+        );
 
         // A scan of all keys would take 157 steps.
         Assert.InRange(CountSteps(page.Step), 1, 3);
@@ -44,7 +57,11 @@ public sealed class PageCostTests
         KvStore store = new();
         foreach ((int index, int key) in keys.Index())
         {
-            store.Apply(index + 1, clusterTimeMs: 0, PutCommand.Encode(Bytes.Numbered("key", key), BitConverter.GetBytes(index)));
+            store.Apply(
+                index + 1,
+                clusterTimeMs: 0,
+                PutCommand.Encode(Bytes.Numbered("key", key), BitConverter.GetBytes(index))
+            );
         }
 
         store.Publish();

@@ -9,7 +9,10 @@ using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.History;
 
-/// <summary>Each test starts after a mistake: since revision 3, <c>a/1</c> was deleted, <c>a/2</c> overwritten and <c>a/3</c> created.</summary>
+/// <summary>
+/// Each test starts after a mistake: since revision 3, <c>a/1</c> was deleted, <c>a/2</c> overwritten and <c>a/3</c>
+/// created.
+/// </summary>
 public sealed class RevertTests
 {
     private const long Target = 3;
@@ -29,7 +32,11 @@ public sealed class RevertTests
 
     private KvView View => _store.Current;
 
-    private string Items => string.Join(' ', View.ItemsAt(View.Revision).Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}"));
+    private string Items =>
+        string.Join(
+            ' ',
+            View.ItemsAt(View.Revision).Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}")
+        );
 
     [Fact]
     public void Revert_Prefix_IsOneRevisionThatCanBeReverted()
@@ -39,7 +46,10 @@ public sealed class RevertTests
 
         KvResult result = Apply(Revert());
 
-        Assert.Equal((before + 1, 2, 1, $"{AtTarget} b=other"), (result.Revision, result.Version, result.Deleted, Items));
+        Assert.Equal(
+            (before + 1, 2, 1, $"{AtTarget} b=other"),
+            (result.Revision, result.Version, result.Deleted, Items)
+        );
         Assert.Equal((before + 2, $"{AfterMistake} b=other"), (Apply(Revert(to: before)).Revision, Items));
     }
 
@@ -121,13 +131,28 @@ public sealed class RevertTests
     [InlineData("a/", "a/2", "a/4", KvStatus.Forbidden)]
     [InlineData("a/", "a/1", "a/3", KvStatus.Forbidden)]
     [InlineData("a/1", "a", "b", KvStatus.Forbidden)]
-    public void Revert_OfAnAccount_MustReadThePrefixAndWriteEachChangedKey(string readable, string firstWritable, string endWritable, KvStatus status)
+    public void Revert_OfAnAccount_MustReadThePrefixAndWriteEachChangedKey(
+        string readable,
+        string firstWritable,
+        string endWritable,
+        KvStatus status
+    )
     {
-        KeyPermission[] permissions = [new(KeyRange.Prefix(Bytes.Of(readable)), KeyAccess.Read), new(Bytes.Range(firstWritable, endWritable), KeyAccess.Write)];
-        Apply(new AuthChange(0, IsEnabled: true)
-        {
-            Puts = [new AuthRole("role", permissions, AdminPermissions.None), new AuthAccount("user", IsToken: false, 3, "", 0, 0, ["role"])],
-        }.ToBytes());
+        KeyPermission[] permissions =
+        [
+            new(KeyRange.Prefix(Bytes.Of(readable)), KeyAccess.Read),
+            new(Bytes.Range(firstWritable, endWritable), KeyAccess.Write),
+        ];
+        Apply(
+            new AuthChange(0, IsEnabled: true)
+            {
+                Puts =
+                [
+                    new AuthRole("role", permissions, AdminPermissions.None),
+                    new AuthAccount("user", IsToken: false, 3, "", 0, 0, ["role"]),
+                ],
+            }.ToBytes()
+        );
 
         KvResult result = new Step(Guards.As(3, Revert()).ToArray()).ApplyTo(_store);
 
@@ -156,12 +181,20 @@ public sealed class RevertTests
     public void Revert_InAFullStore_NeedsSpaceForItsNetEffectAndItsHistory(int spareBytes, KvStatus status)
     {
         // An entry that lowers the quota would also drop the history.
-        _store.State.Limits = View.Limits with { QuotaBytes = View.LiveBytes + AtTarget.Length - AfterMistake.Length + spareBytes, HistoryPercent = 90 };
+        _store.State.Limits = View.Limits with
+        {
+            QuotaBytes = View.LiveBytes + AtTarget.Length - AfterMistake.Length + spareBytes,
+            HistoryPercent = 90,
+        };
 
-        Assert.Equal((status, status == KvStatus.Done ? AtTarget : AfterMistake), (new Step(Revert()).ApplyTo(_store).Status, Items));
+        Assert.Equal(
+            (status, status == KvStatus.Done ? AtTarget : AfterMistake),
+            (new Step(Revert()).ApplyTo(_store).Status, Items)
+        );
     }
 
-    // History may take 16 KiB. Replacing the new key takes 131 bytes more than its value, and replacing the other two takes 216.
+    // History may take 16 KiB. Replacing the new key takes 131 bytes more than its value, and replacing the other two
+    // takes 216.
     [Theory]
     [InlineData((16 << 10) - 131 - 216, true)]
     [InlineData((16 << 10) - 131 - 216 + 1, false)]
@@ -194,7 +227,9 @@ public sealed class RevertTests
         // The store has room for the deletion's history and one restored key. The older history may go.
         long quotaBytes = View.LiveBytes + (2 * (keyBytes + KvLimits.TombstoneBytes)) + keyBytes + spareBytes;
         _store.State.Limits = View.Limits with { QuotaBytes = quotaBytes, HistoryPercent = 90 };
-        RevertCommand part = isUndo ? RevertCommand.Undo(Bytes.Of("p/1"), deletion) : new RevertCommand(Bytes.Of("p/1"), deletion - 1);
+        RevertCommand part = isUndo
+            ? RevertCommand.Undo(Bytes.Of("p/1"), deletion)
+            : new RevertCommand(Bytes.Of("p/1"), deletion - 1);
 
         Assert.Equal(fits ? KvStatus.Done : KvStatus.RangeTooLarge, new Step(part.ToBytes()).ApplyTo(_store).Status);
 
@@ -282,7 +317,8 @@ public sealed class RevertTests
         return result;
     }
 
-    private void Put(string key, string value, LeaseBinding lease = default) => Apply(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value), lease: lease));
+    private void Put(string key, string value, LeaseBinding lease = default) =>
+        Apply(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value), lease: lease));
 
     private void Set(string setting, long value) => Apply(StoreWriting.Setting(setting, value));
 

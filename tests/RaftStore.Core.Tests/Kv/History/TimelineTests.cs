@@ -8,7 +8,9 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.History;
 
-/// <summary>Finds revisions by their time, after the leaders' clocks have been right or wrong in various ways.</summary>
+/// <summary>
+/// Finds revisions by their time, after the leaders' clocks have been right or wrong in various ways.
+/// </summary>
 /// <remarks>A story is a list of words, and its times are in seconds:
 /// <code>
 /// leader+60   a new leader gives its clock, which is a minute ahead. It has just started, so it does not know how long the store was idle
@@ -68,16 +70,28 @@ public sealed class TimelineTests
 
         using KvReader reader = _store.OpenReader()!;
         Assert.All(_puts, put => Assert.Equal(put.IsInDoubt, View.IsTimeInDoubt(put.Revision)));
-        long[] times = [StartMs - 60_000, _nowMs + 60_000, .. _puts.SelectMany(put => (long[])[put.TimeMs - 2000, put.TimeMs + 2000, put.TimeMs + 5000])];
+        long[] times =
+        [
+            StartMs - 60_000,
+            _nowMs + 60_000,
+            .. _puts.SelectMany(put => (long[])[put.TimeMs - 2000, put.TimeMs + 2000, put.TimeMs + 5000]),
+        ];
         foreach (long timeMs in times)
         {
             (long first, long last) = reader.RevisionsAt(timeMs);
             long expected = RevisionAt(timeMs);
             string found = $"{first} to {last} at {timeMs - StartMs} ms, when the store was at {expected}";
-            Assert.True(expected < View.CompactedRevision ? first < View.CompactedRevision : first <= expected && expected <= last, found);
+            Assert.True(
+                expected < View.CompactedRevision
+                    ? first < View.CompactedRevision
+                    : first <= expected && expected <= last,
+                found
+            );
 
             // A wrong clock may blur only the time since the last put before it, until the first put after it.
-            bool isBlurred = _puts.FindLast(put => put.TimeMs <= timeMs).IsInDoubt || _puts.Find(put => put.TimeMs > timeMs).IsInDoubt;
+            bool isBlurred =
+                _puts.FindLast(put => put.TimeMs <= timeMs).IsInDoubt
+                || _puts.Find(put => put.TimeMs > timeMs).IsInDoubt;
             Assert.True(first == last || isBlurred, found);
         }
     }
@@ -94,7 +108,13 @@ public sealed class TimelineTests
         Tell(story);
 
         using KvReader reader = _store.OpenReader()!;
-        Assert.All(_puts, put => Assert.InRange(put.Revision, reader.RevisionsAt(put.TimeMs + 2000).First, reader.RevisionsAt(put.TimeMs + 2000).Last));
+        Assert.All(_puts, put =>
+            Assert.InRange(
+                put.Revision,
+                reader.RevisionsAt(put.TimeMs + 2000).First,
+                reader.RevisionsAt(put.TimeMs + 2000).Last
+            )
+        );
     }
 
     [Fact]
@@ -103,9 +123,12 @@ public sealed class TimelineTests
         Tell("leader+0 put wait60 leader+0 put");
 
         using KvReader reader = _store.OpenReader()!;
-        Assert.All(_puts, put => Assert.Equal(
-            ((put.Revision - 1, put.Revision - 1), (put.Revision, put.Revision), put.TimeMs),
-            (reader.RevisionsAt(put.TimeMs - 1), reader.RevisionsAt(put.TimeMs), reader.TimeAfter(put.Revision - 1))));
+        Assert.All(_puts, put =>
+            Assert.Equal(
+                ((put.Revision - 1, put.Revision - 1), (put.Revision, put.Revision), put.TimeMs),
+                (reader.RevisionsAt(put.TimeMs - 1), reader.RevisionsAt(put.TimeMs), reader.TimeAfter(put.Revision - 1))
+            )
+        );
     }
 
     [Fact]
@@ -120,7 +143,10 @@ public sealed class TimelineTests
         Tell("leader+0 put");
 
         using KvReader reader = _store.OpenReader()!;
-        Assert.Equal(((1, 4), (5, 5), 5), (reader.RevisionsAt(_puts[1].TimeMs), reader.RevisionsAt(_puts[3].TimeMs), View.FirstDatedRevision()));
+        Assert.Equal(
+            ((1, 4), (5, 5), 5),
+            (reader.RevisionsAt(_puts[1].TimeMs), reader.RevisionsAt(_puts[3].TimeMs), View.FirstDatedRevision())
+        );
     }
 
     [Fact]
@@ -133,7 +159,8 @@ public sealed class TimelineTests
     }
 
     /// <summary>The newest revision that has the keys and values of a time.</summary>
-    private long RevisionAt(long timeMs) => _puts.FindIndex(put => put.TimeMs > timeMs) is >= 0 and int next ? _puts[next].Revision - 1 : View.Revision;
+    private long RevisionAt(long timeMs) =>
+        _puts.FindIndex(put => put.TimeMs > timeMs) is >= 0 and int next ? _puts[next].Revision - 1 : View.Revision;
 
     /// <summary>Plays a story, and restarts the store from a snapshot.</summary>
     private void Tell(string story)
@@ -142,7 +169,10 @@ public sealed class TimelineTests
         {
             string verb = string.Concat(word.TakeWhile(char.IsAsciiLetter));
             long amountMs = double.TryParse(word.AsSpan(verb.Length), out double seconds) ? (long)(seconds * 1000) : 0;
-            long? idleMs = verb == "leader" ? 0 : verb == "peer" ? _nowMs - _lastEntryMs : null;
+            long? idleMs =
+                verb == "leader" ? 0
+                : verb == "peer" ? _nowMs - _lastEntryMs
+                : null;
             _lastEntryMs = idleMs is null ? _lastEntryMs : _nowMs;
             switch (verb)
             {
@@ -157,7 +187,11 @@ public sealed class TimelineTests
                     PutThree(isInDoubt: word.EndsWith('?'));
                     break;
                 default:
-                    Apply(verb == "bump" ? new BumpRevisionCommand(1000).Encode() : CompactCommand.Encode(View.Revision - 1));
+                    Apply(
+                        verb == "bump"
+                            ? new BumpRevisionCommand(1000).Encode()
+                            : CompactCommand.Encode(View.Revision - 1)
+                    );
                     break;
             }
         }

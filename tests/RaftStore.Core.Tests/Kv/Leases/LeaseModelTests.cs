@@ -6,8 +6,10 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests.Leases;
 
-/// <summary>Random commands, compared with a simple list of leases. A second store is loaded from a snapshot now and then: it must end the same leases in the
-/// same order, although it has another order of places.</summary>
+/// <summary>
+/// Random commands, compared with a simple list of leases. A second store is loaded from a snapshot now and then: it
+/// must end the same leases in the same order, although it has another order of places.
+/// </summary>
 public sealed class LeaseModelTests
 {
     private readonly List<ModelLease> _model = [];
@@ -63,7 +65,9 @@ public sealed class LeaseModelTests
             case 5:
                 long ageMs = random.Next(-250, 2000);
                 Apply(new CheckpointLeasesCommand([(id, ageMs)]).Encode().Span);
-                lease?.RenewedMs = lease.IsInMemory ? Math.Max(lease.RenewedMs, _timeMs - Math.Min(ageMs, lease.TtlMs)) : lease.RenewedMs;
+                lease?.RenewedMs = lease.IsInMemory
+                    ? Math.Max(lease.RenewedMs, _timeMs - Math.Min(ageMs, lease.TtlMs))
+                    : lease.RenewedMs;
                 lease?.IsInMemory = false;
                 break;
             case 2:
@@ -129,9 +133,16 @@ public sealed class LeaseModelTests
         LeasesView leases = view.Table<LeasesView>();
         Assert.Equal(view.Hash, _twin.Current.Hash);
         Assert.Equal(
-            _model.OrderBy(lease => lease.Id)
-                .Select(lease => (lease.Id, Keys: string.Join(',', _keys.Where(key => key.Value == lease).Select(key => key.Key).Order()))),
-            leases.All.Select(lease => (lease.Id, Keys: string.Join(',', lease.Keys.Select(key => Bytes.Text(key))))));
+            _model
+                .OrderBy(lease => lease.Id)
+                .Select(lease =>
+                    (
+                        lease.Id,
+                        Keys: string.Join(',', _keys.Where(key => key.Value == lease).Select(key => key.Key).Order())
+                    )
+                ),
+            leases.All.Select(lease => (lease.Id, Keys: string.Join(',', lease.Keys.Select(key => Bytes.Text(key)))))
+        );
         Assert.All(_model, lease => Assert.Equal(lease.EndMs, leases.EndOf(leases.Find(lease.Id)!)));
         Assert.Equal(_keys.Count, view.KeyCount);
     }

@@ -189,7 +189,8 @@ public sealed class LeaseTests
         Assert.InRange(entries, 3, 10);
     }
 
-    // Defect: only the node that had not loaded a snapshot had places to correct, which counted as work. So it ended fewer leases in an entry.
+    // Defect: only the node that had not loaded a snapshot had places to correct, which counted as work. So it ended
+    // fewer leases in an entry.
     [Fact]
     public void Expire_AfterASnapshot_EndsTheSameLeasesInTheSameEntry()
     {
@@ -241,7 +242,10 @@ public sealed class LeaseTests
         Assert.Equal(KvStatus.Done, Apply(Guards.As(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
 
         // Another account's key with a ttl is one more lease for whoever puts it.
-        Assert.Equal(KvStatus.Done, Apply(Guards.As(5, PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.WithTtl(1000))).Span).Status);
+        Assert.Equal(
+            KvStatus.Done,
+            Apply(Guards.As(5, PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.WithTtl(1000))).Span).Status
+        );
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
         Assert.Equal(KvStatus.TooManyLeases, Put("a", LeaseBinding.WithTtl(1000)).Status);
 
@@ -251,13 +255,15 @@ public sealed class LeaseTests
         Assert.Equal(KvStatus.TooManyLeases, loaded.ApplyNext(new GrantLeaseCommand(0, 1000).Encode().Span).Status);
     }
 
-    private KvResult Apply(ReadOnlySpan<byte> command, long timeMs = 0) => _store.ApplyNext(command, Math.Max(timeMs, _store.Current.ClusterTimeMs));
+    private KvResult Apply(ReadOnlySpan<byte> command, long timeMs = 0) =>
+        _store.ApplyNext(command, Math.Max(timeMs, _store.Current.ClusterTimeMs));
 
     private KvResult Grant(long id, long ttlMs) => Apply(new GrantLeaseCommand(id, ttlMs).Encode().Span);
 
     private void Expire(long term, long timeMs) => Apply(new ExpireLeasesCommand(term).Encode().Span, timeMs);
 
-    private KvResult Put(string key, LeaseBinding lease = default) => Apply(PutCommand.Encode(Bytes.Of(key), "1"u8, lease: lease));
+    private KvResult Put(string key, LeaseBinding lease = default) =>
+        Apply(PutCommand.Encode(Bytes.Of(key), "1"u8, lease: lease));
 
     private KvView Current() => _store.Current;
 

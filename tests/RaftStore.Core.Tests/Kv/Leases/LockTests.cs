@@ -40,7 +40,11 @@ public sealed class LockTests
         // Clients may choose the ids of their leases, also those that the store would give to the next claims.
         for (long id = 3 * GrantLeaseCommand.IdsPerEntry; id < 3 * GrantLeaseCommand.IdsPerEntry + 5000; id++)
         {
-            _store.Apply(++_index, _timeMs, new GrantLeaseCommand(id + (5100 * GrantLeaseCommand.IdsPerEntry), 60_000).Encode().Span);
+            _store.Apply(
+                ++_index,
+                _timeMs,
+                new GrantLeaseCommand(id + (5100 * GrantLeaseCommand.IdsPerEntry), 60_000).Encode().Span
+            );
         }
 
         while (_index < 5102)
@@ -49,7 +53,11 @@ public sealed class LockTests
         }
 
         KvResult first = Acquire("a");
-        _store.Apply(++_index, _timeMs, new RevokeLeaseCommand((_index + 2) * GrantLeaseCommand.IdsPerEntry).Encode().Span);
+        _store.Apply(
+            ++_index,
+            _timeMs,
+            new RevokeLeaseCommand((_index + 2) * GrantLeaseCommand.IdsPerEntry).Encode().Span
+        );
         Acquire("b");
 
         Assert.True(first.Version > 0);
@@ -123,7 +131,10 @@ public sealed class LockTests
         KvItem key = requests[0].Previous!.Value;
 
         IEnumerable<KvStatus> left = requests.Select(request =>
-            Apply(new LeaveLockCommand(key.Key, key.CreateRevision, AcquireLockCommand.RequestOf(request)).Encode().Span).Status);
+            Apply(
+                new LeaveLockCommand(key.Key, key.CreateRevision, AcquireLockCommand.RequestOf(request)).Encode().Span
+            ).Status
+        );
 
         Assert.Equal([KvStatus.ConditionFailed, KvStatus.ConditionFailed, KvStatus.Done], [.. left]);
         Assert.Equal(("a", 0), (Assert.Single(Claims()).Owner, _store.Current.Table<SharedClaimsView>().Count));
@@ -174,7 +185,11 @@ public sealed class LockTests
         Acquire("a");
         PutWithLease("other", lease: 0xabc);
 
-        KvResult refused = Apply(new AcquireLockCommand(Job, "", TtlMs: 0, Waits: true) { Lease = 0xabc }.Encode().Span);
+        KvResult refused = Apply(
+            new AcquireLockCommand(Job, "", TtlMs: 0, Waits: true) { Lease = 0xabc }
+                .Encode()
+                .Span
+        );
 
         Assert.Equal(KvStatus.ConditionFailed, refused.Status);
         Assert.Equal("a", Assert.Single(Claims()).Owner);
@@ -300,7 +315,10 @@ public sealed class LockTests
         byte[] put = PutCommand.Encode("k"u8, "1"u8);
         Apply(Guards.Once("x", Guards.Fenced("job", token, put).Span).Span);
 
-        Assert.Equal(KvStatus.KeyReused, Apply(Guards.Once("x", Guards.Fenced("job", token + 1, put).Span).Span).Status);
+        Assert.Equal(
+            KvStatus.KeyReused,
+            Apply(Guards.Once("x", Guards.Fenced("job", token + 1, put).Span).Span).Status
+        );
         Assert.Equal(KvStatus.KeyReused, Apply(Guards.Once("x", put).Span).Status);
     }
 

@@ -9,8 +9,11 @@ using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Leases;
 
-/// <summary>Random mixtures of all commands, on two stores. One applies them in small steps and is often loaded from its own snapshot. Both must give the same
-/// results and have the same state, and no command may throw: that would stop every node.</summary>
+/// <summary>
+/// Random mixtures of all commands, on two stores. One applies them in small steps and is often loaded from its own
+/// snapshot. Both must give the same results and have the same state, and no command may throw: that would stop every
+/// node.
+/// </summary>
 public sealed class MixedCommandsTests
 {
     private static readonly string[] Locks = ["a", "b", "c"];
@@ -38,9 +41,7 @@ public sealed class MixedCommandsTests
 
             _twin.Begin(index, timeMs, command);
             KvResult other;
-            while (!_twin.Continue(_random.Next(1, 4), out other))
-            {
-            }
+            while (!_twin.Continue(_random.Next(1, 4), out other)) { }
 
             Assert.Equal(Bytes.Of(result), Bytes.Of(other));
             Assert.True(KvResult.TryRead(Bytes.Of(result), out _));
@@ -56,12 +57,19 @@ public sealed class MixedCommandsTests
         }
     }
 
-    private static IEnumerable<(string, long, long, string?)> ClaimsOf(KvView view) => view.Locks.Holders(prefix: default)
-        .SelectMany(holder => view.Locks.Queue(holder.Name.Span)).Select(claim => (Bytes.Text(claim.Key), claim.Token, claim.ModRevision, claim.Owner));
+    private static IEnumerable<(string, long, long, string?)> ClaimsOf(KvView view) =>
+        view
+            .Locks.Holders(prefix: default)
+            .SelectMany(holder => view.Locks.Queue(holder.Name.Span))
+            .Select(claim => (Bytes.Text(claim.Key), claim.Token, claim.ModRevision, claim.Owner));
 
-    /// <summary>Some keys look like claims, so that plain puts, deletes and transactions change the locks too.</summary>
+    /// <summary>
+    /// Some keys look like claims, so that plain puts, deletes and transactions change the locks too.
+    /// </summary>
     private byte[] Key() =>
-        _random.Next(4) == 0 ? LockClaim.KeyOf(Bytes.Of(Locks[_random.Next(3)]), Lease()) : Bytes.Of("k" + _random.Next(8));
+        _random.Next(4) == 0
+            ? LockClaim.KeyOf(Bytes.Of(Locks[_random.Next(3)]), Lease())
+            : Bytes.Of("k" + _random.Next(8));
 
     private long TokenOf(byte[] name) => _store.Current.Locks.Holder(name)?.Token ?? 1;
 
@@ -80,7 +88,9 @@ public sealed class MixedCommandsTests
         command = kind switch
         {
             2 or 3 => Guards.Once("o" + _random.Next(12), command).ToArray(),
-            4 => Guards.Once(new SessionKey(Math.Abs(Lease()), _random.Next(4, 12)).ToString(), command, _random.Next(4)).ToArray(),
+            4 => Guards
+                .Once(new SessionKey(Math.Abs(Lease()), _random.Next(4, 12)).ToString(), command, _random.Next(4))
+                .ToArray(),
             _ => command,
         };
 
@@ -93,10 +103,25 @@ public sealed class MixedCommandsTests
     {
         AuthView rules = _store.Current.Table<AuthView>();
         AuthRecord record = Coin()
-            ? new AuthRole("r" + _random.Next(3),
-                [new KeyPermission(Bytes.Range("k" + _random.Next(8), Coin() ? null : "k8"), (KeyAccess)_random.Next(1, 4))],
-                (AdminPermissions)_random.Next(8))
-            : new AuthAccount("u" + _random.Next(2, 6), IsToken: false, Number: 0, "", 0, 0, [Coin() ? "r" + _random.Next(3) : AuthRole.Root]);
+            ? new AuthRole(
+                "r" + _random.Next(3),
+                [
+                    new KeyPermission(
+                        Bytes.Range("k" + _random.Next(8), Coin() ? null : "k8"),
+                        (KeyAccess)_random.Next(1, 4)
+                    ),
+                ],
+                (AdminPermissions)_random.Next(8)
+            )
+            : new AuthAccount(
+                "u" + _random.Next(2, 6),
+                IsToken: false,
+                Number: 0,
+                "",
+                0,
+                0,
+                [Coin() ? "r" + _random.Next(3) : AuthRole.Root]
+            );
         record = record is AuthAccount account ? account with { Number = account.Name[1] - '0' } : record;
         return new AuthChange(rules.Revision - (_random.Next(5) == 0 ? 1 : 0), _random.Next(4) > 0)
         {
@@ -114,17 +139,19 @@ public sealed class MixedCommandsTests
         return ids.Length == 0 || _random.Next(6) == 0 ? AnyId() : ids[_random.Next(ids.Length)];
     }
 
-    private PutCommand Put() => _random.Next(6) == 0
-        ? new PutCommand(Key(), default, default, Coin(), AnyLease()) { KeepsValue = true }
-        : new PutCommand(Key(), "v"u8, default, Coin(), AnyLease());
+    private PutCommand Put() =>
+        _random.Next(6) == 0
+            ? new PutCommand(Key(), default, default, Coin(), AnyLease()) { KeepsValue = true }
+            : new PutCommand(Key(), "v"u8, default, Coin(), AnyLease());
 
-    private LeaseBinding AnyLease() => _random.Next(4) switch
-    {
-        0 => LeaseBinding.None,
-        1 => LeaseBinding.WithTtl(_random.Next(1000, 5000)),
-        2 => LeaseBinding.Kept,
-        _ => LeaseBinding.Of(Lease()),
-    };
+    private LeaseBinding AnyLease() =>
+        _random.Next(4) switch
+        {
+            0 => LeaseBinding.None,
+            1 => LeaseBinding.WithTtl(_random.Next(1000, 5000)),
+            2 => LeaseBinding.Kept,
+            _ => LeaseBinding.Of(Lease()),
+        };
 
     private byte[] Request()
     {
@@ -136,14 +163,27 @@ public sealed class MixedCommandsTests
                 0 => new GrantLeaseCommand(Coin() ? 0 : AnyId(), _random.Next(1000, 6000), IsSession: Coin()).Encode(),
                 1 => new RenewLeasesCommand([Lease(), Lease()]).Encode(),
                 2 => new RevokeLeaseCommand(Lease()).Encode(),
-                3 or 4 => new AcquireLockCommand(name, Coin() ? "" : "w" + _random.Next(5), _random.Next(1000, 6000), Coin()).Encode(),
-                5 => new AcquireLockCommand(name, "", TtlMs: 0, Coin()) { Lease = Lease(), Value = Coin() ? null : [1], MustExist = Coin() }.Encode(),
+                3 or 4 => new AcquireLockCommand(
+                    name,
+                    Coin() ? "" : "w" + _random.Next(5),
+                    _random.Next(1000, 6000),
+                    Coin()
+                ).Encode(),
+                5 => new AcquireLockCommand(name, "", TtlMs: 0, Coin())
+                {
+                    Lease = Lease(),
+                    Value = Coin() ? null : [1],
+                    MustExist = Coin(),
+                }.Encode(),
                 6 => new ReleaseLockCommand(name, TokenOf(name)).Encode(),
                 7 => new CompactCommand(_random.Next(1, (int)_store.Current.Revision + 2)).Encode(),
                 8 or 9 => new KvTransaction([], Operations(0), Operations(0)).Encode(),
                 10 => DeleteCommand.Encode(Key()),
                 11 => ChangeAuth().Encode(),
-                12 => new LoginCommand(new LoginSession((UInt128)_random.Next(9), _random.Next(2, 6), 0, _random.Next(1, 300)), _random.Next(300)).Encode(),
+                12 => new LoginCommand(
+                    new LoginSession((UInt128)_random.Next(9), _random.Next(2, 6), 0, _random.Next(1, 300)),
+                    _random.Next(300)
+                ).Encode(),
                 _ => Put().Encode(),
             };
 
@@ -169,16 +209,20 @@ public sealed class MixedCommandsTests
                     operations.Delete(new DeleteCommand(Key(), default, Coin()));
                     break;
                 case 3:
-                    operations.Delete(new DeleteRangeCommand(Bytes.Range("k" + _random.Next(8), "k" + _random.Next(9))));
+                    operations.Delete(
+                        new DeleteRangeCommand(Bytes.Range("k" + _random.Next(8), "k" + _random.Next(9)))
+                    );
                     break;
                 case 4:
-                    operations.Read(new RangeQuery(Bytes.Range("k" + _random.Next(8), null))
-                    {
-                        Limit = _random.Next(5),
-                        KeysOnly = Coin(),
-                        Order = (RangeSortOrder)_random.Next(5),
-                        IsDescending = Coin(),
-                    });
+                    operations.Read(
+                        new RangeQuery(Bytes.Range("k" + _random.Next(8), null))
+                        {
+                            Limit = _random.Next(5),
+                            KeysOnly = Coin(),
+                            Order = (RangeSortOrder)_random.Next(5),
+                            IsDescending = Coin(),
+                        }
+                    );
                     break;
                 default:
                     operations.Transact(new KvTransaction([], Operations(depth + 1), Operations(depth + 1)));

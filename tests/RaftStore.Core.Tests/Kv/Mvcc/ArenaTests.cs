@@ -36,7 +36,13 @@ public sealed class ArenaTests
                 model.Remove(freed);
             }
 
-            byte[] bytes = new byte[random.Next(step / 3000 % 3 == 0 ? 20 : step / 3000 % 3 == 1 ? 400 : 5000)];
+            byte[] bytes = new byte[
+                random.Next(
+                    step / 3000 % 3 == 0 ? 20
+                    : step / 3000 % 3 == 1 ? 400
+                    : 5000
+                )
+            ];
             random.NextBytes(bytes);
             long address = arena.Allocate(bytes.Length);
             bytes.CopyTo(arena[address]);

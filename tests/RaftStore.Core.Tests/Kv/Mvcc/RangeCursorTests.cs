@@ -32,7 +32,16 @@ public sealed class RangeCursorTests : IDisposable
     public void VisitSlice_SortOrFilter_PausesBeforeTheFirstItemAndFindsTheSameItems(bool isSorted, int limit)
     {
         RangeQuery query = isSorted
-            ? All with { Order = RangeSortOrder.ModRevision, IsDescending = true, Limit = limit } : All with { Modified = new RevisionBounds(Keys, 0) };
+            ? All with
+            {
+                Order = RangeSortOrder.ModRevision,
+                IsDescending = true,
+                Limit = limit,
+            }
+            : All with
+            {
+                Modified = new RevisionBounds(Keys, 0),
+            };
         using KvReader reader = _store.OpenReader()!;
         RangeCursor cursor = reader.Read(query);
         (List<long> found, int emptySlices) = ([], 0);
@@ -42,7 +51,12 @@ public sealed class RangeCursorTests : IDisposable
         }
 
         Assert.InRange(emptySlices, 2, Keys / 10);
-        Assert.Equal(isSorted ? Enumerable.Range(0, limit == 0 ? Keys : limit).Select(older => Keys + 1L - older) : [Keys, Keys + 1], found);
+        Assert.Equal(
+            isSorted
+                ? Enumerable.Range(0, limit == 0 ? Keys : limit).Select(older => Keys + 1L - older)
+                : [Keys, Keys + 1],
+            found
+        );
         Assert.Equal((limit > 0, !isSorted), (cursor.More, cursor.TryMeasureSorting(out _)));
     }
 
@@ -59,8 +73,15 @@ public sealed class RangeCursorTests : IDisposable
         using KvReader reader = _store.OpenReader()!;
         List<long> found = [];
 
-        Assert.True(reader.Read(All with { IsDescending = isDescending }).VisitSlice((in KvItemSpan item) => Add(found, item.ModRevision)));
-        Assert.Equal(Enumerable.Range(0, Keys / 50).Select(kept => 2 + (50L * kept)), isDescending ? Enumerable.Reverse(found) : found);
+        Assert.True(
+            reader
+                .Read(All with { IsDescending = isDescending })
+                .VisitSlice((in KvItemSpan item) => Add(found, item.ModRevision))
+        );
+        Assert.Equal(
+            Enumerable.Range(0, Keys / 50).Select(kept => 2 + (50L * kept)),
+            isDescending ? Enumerable.Reverse(found) : found
+        );
     }
 
     private static bool Add(List<long> revisions, long revision)

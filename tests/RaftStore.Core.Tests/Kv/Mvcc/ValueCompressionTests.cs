@@ -33,7 +33,10 @@ public sealed class ValueCompressionTests
         foreach (KvStore each in (KvStore[])[store, loaded])
         {
             IEnumerable<KvItem> items = each.Current.List(KeyRange.From(default), Keys + 1, Keys, reverse: false).Items;
-            Assert.Equal(values.Select(value => Convert.ToBase64String(value)), items.Select(item => Convert.ToBase64String(item.Value.Span)));
+            Assert.Equal(
+                values.Select(value => Convert.ToBase64String(value)),
+                items.Select(item => Convert.ToBase64String(item.Value.Span))
+            );
             Assert.Equal(Keys * (1L + length), each.Current.StoredBytes);
             Assert.Equal(isCompressed, each.MemoryBytes < Keys * (long)length);
         }

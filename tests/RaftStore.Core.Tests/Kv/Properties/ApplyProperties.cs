@@ -9,8 +9,10 @@ using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Properties;
 
-/// <summary>What holds for every log that can be decoded. A failure prints the shrunk log, and a seed for the variable <c>CsCheck_Seed</c>.
-/// <c>CsCheck_Time=600</c> runs each property for ten minutes.</summary>
+/// <summary>
+/// What holds for every log that can be decoded. A failure prints the shrunk log, and a seed for the variable
+/// <c>CsCheck_Seed</c>. <c>CsCheck_Time=600</c> runs each property for ten minutes.
+/// </summary>
 public sealed class ApplyProperties
 {
     private static readonly CommandGenerators Commands = CommandGenerators.Small;
@@ -18,14 +20,31 @@ public sealed class ApplyProperties
     [Fact]
     public void Generators_EveryKindOfCommand_IsExecuted()
     {
-        SortedSet<byte> missing = [.. Enumerable.Range(0, 256).Select(kind => (byte)kind).Where(kind => CommandRegistry.Find([kind]) is not null)];
-        foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(false)).Array[1000].Single().TakeWhile(_ => missing.Count > 0))
+        SortedSet<byte> missing =
+        [
+            .. Enumerable
+                .Range(0, 256)
+                .Select(kind => (byte)kind)
+                .Where(kind => CommandRegistry.Find([kind]) is not null),
+        ];
+        foreach (
+            Step[] log in Step.Logs(Commands.Any, Gen.Const(false))
+                .Array[1000]
+                .Single()
+                .TakeWhile(_ => missing.Count > 0)
+        )
         {
             KvStore store = new();
-            missing.ExceptWith([.. log.Where(step => step.ApplyTo(store).Status == KvStatus.Done).SelectMany(step => KindsIn(step.Command))]);
+            missing.ExceptWith([
+                .. log.Where(step => step.ApplyTo(store).Status == KvStatus.Done)
+                    .SelectMany(step => KindsIn(step.Command)),
+            ]);
         }
 
-        Assert.True(missing.Count == 0, $"Add the commands of kind {string.Join(", ", missing)} to {nameof(CommandGenerators)}.");
+        Assert.True(
+            missing.Count == 0,
+            $"Add the commands of kind {string.Join(", ", missing)} to {nameof(CommandGenerators)}."
+        );
     }
 
     [Fact]
@@ -37,31 +56,56 @@ public sealed class ApplyProperties
 
     // The property above found this case, but does not draw it in every run.
     [Fact]
-    public void Restart_WithTheLowestLeaseId_GivesTheSameState()
-        => AssertSameOnTwoNodes(
-            [new(new GrantLeaseCommand(long.MinValue, 60_000).ToBytes()), new(new ExpireLeasesCommand(Term: 1).ToBytes())]);
+    public void Restart_WithTheLowestLeaseId_GivesTheSameState() =>
+        AssertSameOnTwoNodes([
+            new(new GrantLeaseCommand(long.MinValue, 60_000).ToBytes()),
+            new(new ExpireLeasesCommand(Term: 1).ToBytes()),
+        ]);
 
     [Fact]
     public void Apply_AnyTransactionOnTheLargestValues_GivesAResultThatCanBeSent()
     {
-        // Values of the largest size are slow to write. So they lie between the keys that the transactions use, and are only put back when they are gone.
+        // Values of the largest size are slow to write. So they lie between the keys that the transactions use, and are
+        // only put back when they are gone.
         string[] keys = ["a", "b", "b+", "b++", "c", "d"];
-        byte[][] puts = [.. keys.Select(key => PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? HardLimits.MaxValueBytes : 0]))];
-        KvLimits limits = new() { MaxValueBytes = HardLimits.MaxValueBytes, HistoryAgeMs = 0, MinHistoryRevisions = 0 };
-        CommandGenerators commands = new(Gen.OneOf("a", "b", "c", "d").Select(Bytes.Of), Gen.Const(Array.Empty<byte>()));
+        byte[][] puts =
+        [
+            .. keys.Select(key =>
+                PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? HardLimits.MaxValueBytes : 0])
+            ),
+        ];
+        KvLimits limits = new()
+        {
+            MaxValueBytes = HardLimits.MaxValueBytes,
+            HistoryAgeMs = 0,
+            MinHistoryRevisions = 0,
+        };
+        CommandGenerators commands = new(
+            Gen.OneOf("a", "b", "c", "d").Select(Bytes.Of),
+            Gen.Const(Array.Empty<byte>())
+        );
         KvStore store = Bytes.Store(limits);
         commands.Batch.Sample(
             transaction =>
             {
-                foreach (byte[] put in puts.Where((_, i) => !store.Current.TryGet(Bytes.Of(keys[i]), store.Current.Revision, out KvItem _)))
+                foreach (
+                    byte[] put in puts.Where(
+                        (_, i) => !store.Current.TryGet(Bytes.Of(keys[i]), store.Current.Revision, out KvItem _)
+                    )
+                )
                 {
                     new Step(put).ApplyTo(store);
                 }
 
-                KvResult result = new Step(Guards.Once("key", transaction).ToArray(), Idempotency.RememberedMs).ApplyTo(store);
+                KvResult result = new Step(Guards.Once("key", transaction).ToArray(), Idempotency.RememberedMs).ApplyTo(
+                    store
+                );
                 Assert.True(result.EncodedBytes <= KvResult.MaxBytes, $"the result has {result.EncodedBytes} bytes");
             },
-            iter: 80, threads: 1, print: Convert.ToHexString);
+            iter: 80,
+            threads: 1,
+            print: Convert.ToHexString
+        );
     }
 
     [Fact]
@@ -71,27 +115,37 @@ public sealed class ApplyProperties
     [Trait("Category", "Extended")]
     public void Apply_ManyMoreRequests_ChangeAndRevealOnlyPermittedKeys() => CheckPermissions(logs: 9000);
 
-    private static void CheckRestarts(int logs) => Step.Logs(Commands.Any, Gen.Bool).Sample(AssertSameOnTwoNodes, iter: logs, threads: 1, print: Step.Print);
+    private static void CheckRestarts(int logs) =>
+        Step.Logs(Commands.Any, Gen.Bool).Sample(AssertSameOnTwoNodes, iter: logs, threads: 1, print: Step.Print);
 
     private static void CheckPermissions(int logs)
     {
         Gen<byte[]> commands = Gen.OneOf(Commands.Any, CommandGenerators.Guarded(Commands.Coordination));
-        Step.Logs(commands, Gen.Const(true)).Sample(
-            log =>
-            {
-                KvStore store = new();
-                foreach (Step step in log)
+        Step.Logs(commands, Gen.Const(true))
+            .Sample(
+                log =>
                 {
-                    using KvReader reader = store.OpenReader()!;
-                    KvView before = reader.View;
-                    KvResult result = step.ApplyTo(store);
-                    if (CommandRegistry.Find(step.Command) is { IsRequest: true })
+                    KvStore store = new();
+                    foreach (Step step in log)
                     {
-                        AssertPermitted(before.Table<AuthView>().PermissionsOf(new(SenderOf(step.Command)), nowMs: 0), before, store.Current, result);
+                        using KvReader reader = store.OpenReader()!;
+                        KvView before = reader.View;
+                        KvResult result = step.ApplyTo(store);
+                        if (CommandRegistry.Find(step.Command) is { IsRequest: true })
+                        {
+                            AssertPermitted(
+                                before.Table<AuthView>().PermissionsOf(new(SenderOf(step.Command)), nowMs: 0),
+                                before,
+                                store.Current,
+                                result
+                            );
+                        }
                     }
-                }
-            },
-            iter: logs, threads: 1, print: Step.Print);
+                },
+                iter: logs,
+                threads: 1,
+                print: Step.Print
+            );
     }
 
     private static void AssertSameOnTwoNodes(Step[] log)
@@ -103,9 +157,16 @@ public sealed class ApplyProperties
         {
             KvView before = first.Current;
             KvResult result = step.ApplyTo(first);
-            Assert.True(Bytes.Of(result).SequenceEqual(Bytes.Of(step.ApplyTo(second, sliceVersions: 1))), "the results differ");
+            Assert.True(
+                Bytes.Of(result).SequenceEqual(Bytes.Of(step.ApplyTo(second, sliceVersions: 1))),
+                "the results differ"
+            );
             Assert.True(KvResult.TryRead(Bytes.Of(result), out _), "a follower cannot decode the result");
-            Assert.True(result.Status is KvStatus.Done or KvStatus.ComparisonFailed || first.Current.Revision == before.Revision, "a refusal has written");
+            Assert.True(
+                result.Status is KvStatus.Done or KvStatus.ComparisonFailed
+                    || first.Current.Revision == before.Revision,
+                "a refusal has written"
+            );
             if (step.After == NodeEvent.Snapshot)
             {
                 snapshot = SnapshotBytes.Write(second.Current);
@@ -113,29 +174,44 @@ public sealed class ApplyProperties
             else if (step.After == NodeEvent.Restart)
             {
                 second = SnapshotBytes.Load(snapshot);
-                Array.ForEach(log[(int)second.Current.AppliedIndex..(int)first.Current.AppliedIndex], replayed => replayed.ApplyTo(second));
+                Array.ForEach(log[(int)second.Current.AppliedIndex..(int)first.Current.AppliedIndex], replayed =>
+                    replayed.ApplyTo(second)
+                );
             }
 
-            Assert.Equal((first.Current.Hash, first.Current.UsedBytes), (second.Current.Hash, second.Current.UsedBytes));
+            Assert.Equal(
+                (first.Current.Hash, first.Current.UsedBytes),
+                (second.Current.Hash, second.Current.UsedBytes)
+            );
         }
 
         snapshot = SnapshotBytes.Write(first.Current);
-        Assert.True(snapshot.SequenceEqual(SnapshotBytes.Write(SnapshotBytes.Load(snapshot).Current)), "loading changes the snapshot");
+        Assert.True(
+            snapshot.SequenceEqual(SnapshotBytes.Write(SnapshotBytes.Load(snapshot).Current)),
+            "loading changes the snapshot"
+        );
     }
 
     /// <summary>Judges by the two states alone, so it needs to know no command.</summary>
     private static void AssertPermitted(AccountPermissions permissions, KvView before, KvView after, KvResult result)
     {
         IEnumerable<KvItem> written = after.ItemsAt(after.Revision).Where(item => item.ModRevision > before.Revision);
-        IEnumerable<KvItem> deleted = before.ItemsAt(before.Revision).Where(item => !after.TryGet(item.Key.Span, after.Revision, out _));
-        Assert.All(written.Concat(deleted), item => Assert.True(permissions.MayWrite(item.Key.Span), $"{Bytes.Text(item.Key)} was changed"));
+        IEnumerable<KvItem> deleted = before
+            .ItemsAt(before.Revision)
+            .Where(item => !after.TryGet(item.Key.Span, after.Revision, out _));
+        Assert.All(written.Concat(deleted), item =>
+            Assert.True(permissions.MayWrite(item.Key.Span), $"{Bytes.Text(item.Key)} was changed")
+        );
 
         // A lease decides when its keys end.
         foreach (KvLease lease in before.Table<LeasesView>().All)
         {
             KvLease? now = after.Table<LeasesView>().Find(lease.Id);
             bool isChanged = (now?.RenewedMs, now?.TtlMs) != (lease.RenewedMs, lease.TtlMs);
-            Assert.True(!isChanged || lease.Keys.All(key => permissions.MayWrite(key)), $"lease {lease.Id} was changed");
+            Assert.True(
+                !isChanged || lease.Keys.All(key => permissions.MayWrite(key)),
+                $"lease {lease.Id} was changed"
+            );
         }
 
         AssertReadable(permissions, result);
@@ -146,19 +222,26 @@ public sealed class ApplyProperties
         if (result.Previous is { } item)
         {
             // Those who may take a lock learn who holds it, and the revisions of their own claim.
-            bool isHolder = result.Status is KvStatus.LockHeld or KvStatus.FenceFailed || (result.Lease is not null && item.Value.IsEmpty);
-            Assert.True(isHolder ? permissions.MayWrite(item.Key.Span) : permissions.MayRead(item.Key.Span), $"{Bytes.Text(item.Key)} was revealed");
+            bool isHolder =
+                result.Status is KvStatus.LockHeld or KvStatus.FenceFailed
+                || (result.Lease is not null && item.Value.IsEmpty);
+            Assert.True(
+                isHolder ? permissions.MayWrite(item.Key.Span) : permissions.MayRead(item.Key.Span),
+                $"{Bytes.Text(item.Key)} was revealed"
+            );
         }
 
         Assert.All(result.Parts, part => AssertReadable(permissions, part));
     }
 
-    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out GuardedCommand acting) ? acting.Credential.Account : 0;
+    private static long SenderOf(byte[] command) =>
+        CommandLayout.TryRead(command, out GuardedCommand acting) ? acting.Credential.Account : 0;
 
-    private static byte[] KindsIn(ReadOnlySpan<byte> command) => command switch
-    {
-        [] => [],
-        _ when CommandLayout.TryRead(command, out GuardedCommand acting) => [command[0], .. KindsIn(acting.Inner)],
-        _ => [command[0]],
-    };
+    private static byte[] KindsIn(ReadOnlySpan<byte> command) =>
+        command switch
+        {
+            [] => [],
+            _ when CommandLayout.TryRead(command, out GuardedCommand acting) => [command[0], .. KindsIn(acting.Inner)],
+            _ => [command[0]],
+        };
 }

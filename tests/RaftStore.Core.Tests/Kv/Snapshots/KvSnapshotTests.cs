@@ -14,27 +14,89 @@ namespace RaftStore.Kv.Tests.Snapshots;
 
 public sealed class KvSnapshotTests
 {
-    // The bytes after the header. "a": its value at the compacted revision, its tombstone, and the version that recreated it. "c": one version and its
-    // tombstone; "b" was deleted at the compacted revision and is gone.
+    // The bytes after the header. "a": its value at the compacted revision, its tombstone, and the version that
+    // recreated it. "c": one version and its tombstone; "b" was deleted at the compacted revision and is gone.
     private const string GoldenKeys =
-        "01000000" + "03000000" + "61"
-        + "0200000000000000" + "0300000000000000" + "0200000000000000" + "0000000000000000" + "3200000000000000" + "01000000" + "00000000" + "32"
-        + "0000000000000000" + "0700000000000000" + "0000000000000000" + "0000000000000000" + "9600000000000000" + "00000000" + "00000000"
-        + "0800000000000000" + "0800000000000000" + "0100000000000000" + "0000000000000000" + "AF00000000000000" + "01000000" + "00000000" + "34"
-        + "01000000" + "02000000" + "63"
-        + "0600000000000000" + "0600000000000000" + "0100000000000000" + "0000000000000000" + "7D00000000000000" + "05000000" + "00000000" + "7468726565"
-        + "0000000000000000" + "0700000000000000" + "0000000000000000" + "0000000000000000" + "9600000000000000" + "00000000" + "01000000";
+        "01000000"
+        + "03000000"
+        + "61"
+        + "0200000000000000"
+        + "0300000000000000"
+        + "0200000000000000"
+        + "0000000000000000"
+        + "3200000000000000"
+        + "01000000"
+        + "00000000"
+        + "32"
+        + "0000000000000000"
+        + "0700000000000000"
+        + "0000000000000000"
+        + "0000000000000000"
+        + "9600000000000000"
+        + "00000000"
+        + "00000000"
+        + "0800000000000000"
+        + "0800000000000000"
+        + "0100000000000000"
+        + "0000000000000000"
+        + "AF00000000000000"
+        + "01000000"
+        + "00000000"
+        + "34"
+        + "01000000"
+        + "02000000"
+        + "63"
+        + "0600000000000000"
+        + "0600000000000000"
+        + "0100000000000000"
+        + "0000000000000000"
+        + "7D00000000000000"
+        + "05000000"
+        + "00000000"
+        + "7468726565"
+        + "0000000000000000"
+        + "0700000000000000"
+        + "0000000000000000"
+        + "0000000000000000"
+        + "9600000000000000"
+        + "00000000"
+        + "01000000";
 
     // Revision and compacted revision; applied index, cluster time, keys, stored bytes.
     private const string GoldenRevisions = "0800000000000000" + "0500000000000000";
-    private const string GoldenNumbers = "0800000000000000" + "C800000000000000" + "0200000000000000" + "0C00000000000000";
+    private const string GoldenNumbers =
+        "0800000000000000" + "C800000000000000" + "0200000000000000" + "0C00000000000000";
 
-    // The settings table: quota, key and value size, keys per range, age of history, its percentage and its revisions; whether it is read-only.
+    // The settings table: quota, key and value size, keys per range, age of history, its percentage and its revisions;
+    // whether it is read-only.
     private const string GoldenSettings =
-        "01000000" + "00000000" + "0800000000000000"
-        + "0C000000" + "01000000" + "0000000000000010" + "0C000000" + "02000000" + "0000010000000000" + "0C000000" + "03000000" + "0000180000000000"
-        + "0C000000" + "04000000" + "C0C62D0000000000" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
-        + "0C000000" + "07000000" + "0100000000000000" + "0C000000" + "08000000" + "0000000000000000";
+        "01000000"
+        + "00000000"
+        + "0800000000000000"
+        + "0C000000"
+        + "01000000"
+        + "0000000000000010"
+        + "0C000000"
+        + "02000000"
+        + "0000010000000000"
+        + "0C000000"
+        + "03000000"
+        + "0000180000000000"
+        + "0C000000"
+        + "04000000"
+        + "C0C62D0000000000"
+        + "0C000000"
+        + "05000000"
+        + "6400000000000000"
+        + "0C000000"
+        + "06000000"
+        + "1900000000000000"
+        + "0C000000"
+        + "07000000"
+        + "0100000000000000"
+        + "0C000000"
+        + "08000000"
+        + "0000000000000000";
 
     private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "11000000";
 
@@ -50,12 +112,18 @@ public sealed class KvSnapshotTests
         KvStore store = new(state);
         foreach ((string other, long index) in new[] { ("a", 1L), ("b", 2L), ("c", 3L) })
         {
-            store.Apply(index, 10, PutCommand.Encode(Encoding.UTF8.GetBytes(other), Encoding.UTF8.GetBytes(other == key ? value : "other")));
+            store.Apply(
+                index,
+                10,
+                PutCommand.Encode(Encoding.UTF8.GetBytes(other), Encoding.UTF8.GetBytes(other == key ? value : "other"))
+            );
         }
 
         store.Publish();
         Assert.NotEmpty(Write(store.Current));
-        ref byte last = ref MemoryMarshal.GetReference(state.Versions.Find(Encoding.UTF8.GetBytes(key)).Live!.Value.AsSpan().KeyAndValue[^1..]);
+        ref byte last = ref MemoryMarshal.GetReference(
+            state.Versions.Find(Encoding.UTF8.GetBytes(key)).Live!.Value.AsSpan().KeyAndValue[^1..]
+        );
         last ^= 0x20;
 
         Assert.Throws<KvInvariantException>(() => Write(store.Current));
@@ -68,11 +136,17 @@ public sealed class KvSnapshotTests
     {
         const string Golden =
             // magic, rules version
-            "52534B56534E4150" + "11000000" + "02000000" + GoldenRevisions
+            "52534B56534E4150"
+            + "11000000"
+            + "02000000"
+            + GoldenRevisions
             // dropped revision, events owed
-            + "0500000000000000" + "0000000000000000" + GoldenNumbers
+            + "0500000000000000"
+            + "0000000000000000"
+            + GoldenNumbers
             // hash over the tables, state hash
-            + "55685B4ED3354C357F45284191D9BE45" + "06A7428CB503B0EB41B71C5489C570B3"
+            + "55685B4ED3354C357F45284191D9BE45"
+            + "06A7428CB503B0EB41B71C5489C570B3"
             + GoldenSettings
             + GoldenRules
             + GoldenKeys;
@@ -236,8 +310,10 @@ public sealed class KvSnapshotTests
         List<KvStore> loaded = [];
         for (int index = 1; index <= 120; index++)
         {
-            byte[] command = index > 100 ? [] : index % 9 == 0
-                ? DeleteRangeCommand.Encode(KeyRange.From(default)) : PutCommand.Encode(Bytes.Numbered("k", index % 7), "v"u8);
+            byte[] command =
+                index > 100 ? []
+                : index % 9 == 0 ? DeleteRangeCommand.Encode(KeyRange.From(default))
+                : PutCommand.Encode(Bytes.Numbered("k", index % 7), "v"u8);
             long timeMs = index > 100 ? 5_000 : 0;
             foreach (KvStore store in (KvStore[])[straight, .. loaded])
             {
@@ -306,8 +382,10 @@ public sealed class KvSnapshotTests
 
         KvSnapshotInfo facts = CheckOnly(bytes);
 
-        Assert.Equal((view.Revision, view.CompactedRevision, view.AppliedIndex, view.ClusterTimeMs),
-            (facts.Revision, facts.CompactedRevision, facts.AppliedIndex, facts.ClusterTimeMs));
+        Assert.Equal(
+            (view.Revision, view.CompactedRevision, view.AppliedIndex, view.ClusterTimeMs),
+            (facts.Revision, facts.CompactedRevision, facts.AppliedIndex, facts.ClusterTimeMs)
+        );
         Assert.Equal((view.KeyCount, view.StoredBytes, view.Hash), (facts.Keys, facts.StoredBytes, facts.StateHash));
         Assert.True(facts.Versions >= facts.Keys);
         for (int place = 0; place < bytes.Length; place += 7)
@@ -327,7 +405,14 @@ public sealed class KvSnapshotTests
         return loader.Check();
     }
 
-    private static KvLimits BriefHistory => new() { HistoryAgeMs = 700, MinHistoryRevisions = 10, QuotaBytes = 800_000, HistoryPercent = 1 };
+    private static KvLimits BriefHistory =>
+        new()
+        {
+            HistoryAgeMs = 700,
+            MinHistoryRevisions = 10,
+            QuotaBytes = 800_000,
+            HistoryPercent = 1,
+        };
 
     private static KvStore SmallStore()
     {
@@ -335,9 +420,14 @@ public sealed class KvSnapshotTests
         KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 100, MinHistoryRevisions = 1 });
         byte[][] log =
         [
-            PutCommand.Encode("a"u8, "1"u8), PutCommand.Encode("a"u8, "2"u8), PutCommand.Encode("b"u8, []), DeleteCommand.Encode("b"u8),
-                PutCommand.Encode("c"u8, "three"u8),
-            DeleteRangeCommand.Encode(Bytes.Range("a", "d")), PutCommand.Encode("a"u8, "4"u8), [],
+            PutCommand.Encode("a"u8, "1"u8),
+            PutCommand.Encode("a"u8, "2"u8),
+            PutCommand.Encode("b"u8, []),
+            DeleteCommand.Encode("b"u8),
+            PutCommand.Encode("c"u8, "three"u8),
+            DeleteRangeCommand.Encode(Bytes.Range("a", "d")),
+            PutCommand.Encode("a"u8, "4"u8),
+            [],
         ];
         for (int index = 1; index <= log.Length; index++)
         {
@@ -365,8 +455,13 @@ public sealed class KvSnapshotTests
     private static (long Time, byte[] Command)[] Log(int seed, int entries)
     {
         RandomCommands commands = new(seed) { TransactOneIn = 4 };
-        return [.. Enumerable.Range(0, entries).Select(i => (Command: commands.Next(i, out _), Time: commands.ClusterTimeMs))
-            .Select(entry => (entry.Time, entry.Command))];
+        return
+        [
+            .. Enumerable
+                .Range(0, entries)
+                .Select(i => (Command: commands.Next(i, out _), Time: commands.ClusterTimeMs))
+                .Select(entry => (entry.Time, entry.Command)),
+        ];
     }
 
     /// <summary>Provides at most 4 KiB at a time, like a writer over fixed blocks.</summary>

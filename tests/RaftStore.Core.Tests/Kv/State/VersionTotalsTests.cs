@@ -9,18 +9,47 @@ public sealed class VersionTotalsTests
     private static readonly VersionMetadata Stamp = new(2, 5, 3, 0, 77);
 
     [Fact]
-    public void HashSum_FixedVersion_NeverChanges() => Assert.Equal("2fef9523f06f7706e33a579ea924c482", Hash("keyvalue", 3, Stamp).ToString("x32"));
+    public void HashSum_FixedVersion_NeverChanges() =>
+        Assert.Equal("2fef9523f06f7706e33a579ea924c482", Hash("keyvalue", 3, Stamp).ToString("x32"));
 
     [Fact]
     public void HashSum_AnyFieldChanged_Differs()
     {
         VersionMetadata[] stamps =
         [
-            Stamp, Stamp with { CreateRevision = 1 }, Stamp with { ModRevision = 6 }, Stamp with { Version = 4 }, Stamp with { Lease = 1 },
-            Stamp with { ClusterTimeMs = 78 }, Stamp with { Ordinal = 1 },
+            Stamp,
+            Stamp with
+            {
+                CreateRevision = 1,
+            },
+            Stamp with
+            {
+                ModRevision = 6,
+            },
+            Stamp with
+            {
+                Version = 4,
+            },
+            Stamp with
+            {
+                Lease = 1,
+            },
+            Stamp with
+            {
+                ClusterTimeMs = 78,
+            },
+            Stamp with
+            {
+                Ordinal = 1,
+            },
         ];
         UInt128[] hashes =
-            [Hash("keyvalue", 4, Stamp), Hash("keyvaluf", 3, Stamp), Hash("kezvalue", 3, Stamp), .. stamps.Select(stamp => Hash("keyvalue", 3, stamp))];
+        [
+            Hash("keyvalue", 4, Stamp),
+            Hash("keyvaluf", 3, Stamp),
+            Hash("kezvalue", 3, Stamp),
+            .. stamps.Select(stamp => Hash("keyvalue", 3, stamp)),
+        ];
         Assert.Equal(hashes.Length, hashes.Distinct().Count());
     }
 

@@ -8,7 +8,9 @@ namespace RaftStore.Kv.Tests.Support;
 /// <summary>Short ways to write bytes, commands and stores.</summary>
 internal static class Bytes
 {
-    internal static readonly IComparer<byte[]> Order = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
+    internal static readonly IComparer<byte[]> Order = Comparer<byte[]>.Create(
+        (left, right) => left.AsSpan().SequenceCompareTo(right)
+    );
 
     internal static byte[] Of(string text) => Encoding.UTF8.GetBytes(text);
 
@@ -26,7 +28,8 @@ internal static class Bytes
 
     internal static KeyRange Range(string start, string? end) => Range(Of(start), end is null ? null : Of(end));
 
-    internal static KeyRange Range(byte[] start, byte[]? end) => end is null ? KeyRange.From(start) : KeyRange.Between(start, end);
+    internal static KeyRange Range(byte[] start, byte[]? end) =>
+        end is null ? KeyRange.From(start) : KeyRange.Between(start, end);
 
     internal static KvStore Store(KvLimits limits) => new(new KvState(limits));
 
@@ -50,5 +53,5 @@ internal static class Bytes
     /// <summary>An item as text, to compare two items by content.</summary>
     internal static string Describe(KvItem item) =>
         $"{Convert.ToHexString(item.Key.Span)}={Convert.ToHexString(item.Value.Span)} c{item.CreateRevision} m{item.ModRevision} v{item.Version} "
-            + $"l{item.Lease}";
+        + $"l{item.Lease}";
 }

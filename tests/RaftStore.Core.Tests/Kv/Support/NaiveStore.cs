@@ -2,8 +2,10 @@ using RaftStore.Kv.Commands;
 
 namespace RaftStore.Kv.Tests.Support;
 
-/// <summary>The required behaviour of a store in the slowest and simplest way: a list keeps every version ever created, and each request computes from the
-/// definition which ones are retained.</summary>
+/// <summary>
+/// The required behaviour of a store in the slowest and simplest way: a list keeps every version ever created, and each
+/// request computes from the definition which ones are retained.
+/// </summary>
 internal sealed class NaiveStore(KvLimits limits)
 {
     private readonly SortedDictionary<byte[], List<NaiveVersion>> _keys = new(Bytes.Order);
@@ -35,32 +37,54 @@ internal sealed class NaiveStore(KvLimits limits)
     internal CompactionBlocker CompactionBlocker =>
         _all.Find(version => version.ModRevision > DroppedRevision) is not { } oldest ? CompactionBlocker.Nothing
         : MayDrop(oldest) ? CompactionBlocker.Entries
-        : Revision - oldest.ModRevision >= limits.MinHistoryRevisions && limits.HistoryAgeMs != KvLimits.None ? CompactionBlocker.Time
+        : Revision - oldest.ModRevision >= limits.MinHistoryRevisions && limits.HistoryAgeMs != KvLimits.None
+            ? CompactionBlocker.Time
         : CompactionBlocker.Nothing;
 
-    /// <summary>A tombstone counts until its revision is dropped, and a value until the revision that replaced it is dropped.</summary>
-    internal long HistoryBytes => _keys.Values.Sum(versions => versions.Zip(versions.Skip(1)).Where(pair => pair.Second.ModRevision > DroppedRevision)
-        .Sum(pair => (pair.First.IsTombstone ? 0L : pair.First.StoredBytes + 80) + (pair.Second.IsTombstone ? 48 : 0)));
+    /// <summary>
+    /// A tombstone counts until its revision is dropped, and a value until the revision that replaced it is dropped.
+    /// </summary>
+    internal long HistoryBytes =>
+        _keys.Values.Sum(versions =>
+            versions
+                .Zip(versions.Skip(1))
+                .Where(pair => pair.Second.ModRevision > DroppedRevision)
+                .Sum(pair =>
+                    (pair.First.IsTombstone ? 0L : pair.First.StoredBytes + 80) + (pair.Second.IsTombstone ? 48 : 0)
+                )
+        );
 
-    private long LiveBytes => _keys.Values.Sum(versions => versions[^1].IsTombstone ? 0 : versions[^1].StoredBytes + 80L);
+    private long LiveBytes =>
+        _keys.Values.Sum(versions => versions[^1].IsTombstone ? 0 : versions[^1].StoredBytes + 80L);
 
-    private bool IsHistoryTooLarge => HistoryBytes > Math.Min(limits.MaxHistoryBytes, Math.Max(0, limits.QuotaBytes - LiveBytes));
+    private bool IsHistoryTooLarge =>
+        HistoryBytes > Math.Min(limits.MaxHistoryBytes, Math.Max(0, limits.QuotaBytes - LiveBytes));
 
-    /// <summary>The versions that must still exist: everything after the dropped revision, and each key's version at that revision.</summary>
+    /// <summary>
+    /// The versions that must still exist: everything after the dropped revision, and each key's version at that
+    /// revision.
+    /// </summary>
     internal IEnumerable<NaiveVersion> Retained() =>
-        _all.Where(version => version.ModRevision > DroppedRevision || (!version.IsTombstone && LiveAt(version.Key, DroppedRevision) == version));
+        _all.Where(version =>
+            version.ModRevision > DroppedRevision
+            || (!version.IsTombstone && LiveAt(version.Key, DroppedRevision) == version)
+        );
 
-    internal IEnumerable<NaiveVersion> EventsAfter(long revision) => _all.Where(version => version.ModRevision > revision);
+    internal IEnumerable<NaiveVersion> EventsAfter(long revision) =>
+        _all.Where(version => version.ModRevision > revision);
 
     internal NaiveVersion? LiveAt(byte[] key, long revision)
     {
-        NaiveVersion? version = _keys.TryGetValue(key, out List<NaiveVersion>? versions) ? versions.LastOrDefault(one => one.ModRevision <= revision) : null;
+        NaiveVersion? version = _keys.TryGetValue(key, out List<NaiveVersion>? versions)
+            ? versions.LastOrDefault(one => one.ModRevision <= revision)
+            : null;
         return version is { IsTombstone: false } ? version : null;
     }
 
     internal long DeletedRevision(byte[] key, long revision) =>
-        _all.LastOrDefault(version => version.Key.AsSpan().SequenceEqual(key) && version.ModRevision <= revision) is { IsTombstone: true } end
-            && end.ModRevision > CompactedRevision
+        _all.LastOrDefault(version => version.Key.AsSpan().SequenceEqual(key) && version.ModRevision <= revision)
+            is { IsTombstone: true } end
+        && end.ModRevision > CompactedRevision
             ? end.ModRevision
             : 0;
 
@@ -86,7 +110,16 @@ internal sealed class NaiveStore(KvLimits limits)
         }
 
         BeginRevision();
-        Add(new NaiveVersion(key, value, live?.CreateRevision ?? Revision, Revision, (live?.Version ?? 0) + 1, ClusterTimeMs));
+        Add(
+            new NaiveVersion(
+                key,
+                value,
+                live?.CreateRevision ?? Revision,
+                Revision,
+                (live?.Version ?? 0) + 1,
+                ClusterTimeMs
+            )
+        );
         return KvStatus.Done;
     }
 
@@ -125,7 +158,8 @@ internal sealed class NaiveStore(KvLimits limits)
 
     internal KvStatus Transact(NaiveTransaction transaction)
     {
-        // All comparisons see the state before the transaction, so the operations can be listed before any of them is executed.
+        // All comparisons see the state before the transaction, so the operations can be listed before any of them is
+        // executed.
         List<NaiveOperation> operations = [.. Chosen(transaction)];
         if (!Fits(operations.Sum(operation => operation.PutKey is { } key ? GrowthOf(key, operation.PutBytes) : 0)))
         {
@@ -140,7 +174,8 @@ internal sealed class NaiveStore(KvLimits limits)
     }
 
     /// <summary>Notes what a read in a transaction must return.</summary>
-    internal void Read(KeyRange range, int limit) => Reads.AddRange(List(range, Revision).Take(limit).Select(version => version.Describe()));
+    internal void Read(KeyRange range, int limit) =>
+        Reads.AddRange(List(range, Revision).Take(limit).Select(version => version.Describe()));
 
     internal KvStatus Compact(long revision)
     {
@@ -184,17 +219,20 @@ internal sealed class NaiveStore(KvLimits limits)
 
             DroppedRevision = oldest.ModRevision;
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
-            share -= _all.Where(version => version.ModRevision == DroppedRevision).Sum(version => version.Version == 1 ? 1 : 16);
+            share -= _all.Where(version => version.ModRevision == DroppedRevision)
+                .Sum(version => version.Version == 1 ? 1 : 16);
         }
 
         OwedTrims = Math.Max(0, -share);
     }
 
     private IEnumerable<NaiveOperation> Chosen(NaiveTransaction transaction) =>
-        (transaction.Compares.All(holds => holds(this)) ? transaction.Success : transaction.Failure)
-        .SelectMany(operation => operation.Nested is { } nested ? Chosen(nested) : [operation]);
+        (transaction.Compares.All(holds => holds(this)) ? transaction.Success : transaction.Failure).SelectMany(
+            operation => operation.Nested is { } nested ? Chosen(nested) : [operation]
+        );
 
-    private long GrowthOf(byte[] key, int bytes) => LiveAt(key, Revision) is { } live ? bytes - live.StoredBytes : bytes + 80;
+    private long GrowthOf(byte[] key, int bytes) =>
+        LiveAt(key, Revision) is { } live ? bytes - live.StoredBytes : bytes + 80;
 
     private bool Fits(long growthBytes) => growthBytes <= 0 || LiveBytes + growthBytes <= limits.QuotaBytes;
 
@@ -208,15 +246,17 @@ internal sealed class NaiveStore(KvLimits limits)
     }
 
     private static bool IsInside(KeyRange range, byte[] key) =>
-        Bytes.Order.Compare(key, range.Start.ToArray()) >= 0 && (range.End is not { } end || Bytes.Order.Compare(key, end.ToArray()) < 0);
+        Bytes.Order.Compare(key, range.Start.ToArray()) >= 0
+        && (range.End is not { } end || Bytes.Order.Compare(key, end.ToArray()) < 0);
 
-    private static bool Holds(KvCondition condition, NaiveVersion? live) => condition.Kind switch
-    {
-        KvConditionKind.None => true,
-        KvConditionKind.ModRevisionIs => condition.Revision == (live is null ? 0 : live.ModRevision),
-        KvConditionKind.Exists => live is not null,
-        _ => live is null,
-    };
+    private static bool Holds(KvCondition condition, NaiveVersion? live) =>
+        condition.Kind switch
+        {
+            KvConditionKind.None => true,
+            KvConditionKind.ModRevisionIs => condition.Revision == (live is null ? 0 : live.ModRevision),
+            KvConditionKind.Exists => live is not null,
+            _ => live is null,
+        };
 
     private void Add(NaiveVersion version)
     {
@@ -232,7 +272,14 @@ internal sealed class NaiveStore(KvLimits limits)
 }
 
 /// <summary>One version in the naive store.</summary>
-internal sealed record NaiveVersion(byte[] Key, byte[] Value, long CreateRevision, long ModRevision, long Version, long ClusterTimeMs)
+internal sealed record NaiveVersion(
+    byte[] Key,
+    byte[] Value,
+    long CreateRevision,
+    long ModRevision,
+    long Version,
+    long ClusterTimeMs
+)
 {
     internal bool IsTombstone => Version == 0;
 

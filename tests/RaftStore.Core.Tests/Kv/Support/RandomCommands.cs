@@ -2,7 +2,9 @@ using RaftStore.Kv.Commands;
 
 namespace RaftStore.Kv.Tests.Support;
 
-/// <summary>A random stream of log entries of every kind over few keys, so that keys are often rewritten, deleted and recreated.</summary>
+/// <summary>
+/// A random stream of log entries of every kind over few keys, so that keys are often rewritten, deleted and recreated.
+/// </summary>
 internal sealed class RandomCommands(int seed, int keys = 24)
 {
     private readonly Random _random = new(seed);
@@ -63,17 +65,20 @@ internal sealed class RandomCommands(int seed, int keys = 24)
     {
         byte[] start = _random.Next(5) == 0 ? [] : Bytes.Numbered("k", _random.Next(keys));
         byte[]? end = _random.Next(5) == 0 ? null : Bytes.Numbered("k", _random.Next(keys));
-        return _random.Next(4) == 0 ? KeyRange.Prefix(start.AsMemory(0, Math.Min(start.Length, 6))) : Bytes.Range(start, end);
+        return _random.Next(4) == 0
+            ? KeyRange.Prefix(start.AsMemory(0, Math.Min(start.Length, 6)))
+            : Bytes.Range(start, end);
     }
 
     private byte[] Key() => Bytes.Numbered("k", _random.Next(keys));
 
-    private KvCondition Condition(long revision) => _random.Next(8) switch
-    {
-        0 => new KvCondition(KvConditionKind.Exists, 0),
-        1 => new KvCondition(KvConditionKind.NotExists, 0),
-        2 => new KvCondition(KvConditionKind.ModRevisionIs, 0),
-        3 => new KvCondition(KvConditionKind.ModRevisionIs, Math.Max(0, revision - _random.Next(20))),
-        _ => KvCondition.None,
-    };
+    private KvCondition Condition(long revision) =>
+        _random.Next(8) switch
+        {
+            0 => new KvCondition(KvConditionKind.Exists, 0),
+            1 => new KvCondition(KvConditionKind.NotExists, 0),
+            2 => new KvCondition(KvConditionKind.ModRevisionIs, 0),
+            3 => new KvCondition(KvConditionKind.ModRevisionIs, Math.Max(0, revision - _random.Next(20))),
+            _ => KvCondition.None,
+        };
 }

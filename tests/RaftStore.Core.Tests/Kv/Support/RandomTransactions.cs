@@ -6,16 +6,28 @@ namespace RaftStore.Kv.Tests.Support;
 /// <param name="Command">The transaction for the real store.</param>
 /// <param name="Compares">What must hold for the first list of operations.</param>
 internal sealed record NaiveTransaction(
-    KvTransaction Command, IReadOnlyList<Func<NaiveStore, bool>> Compares, IReadOnlyList<NaiveOperation> Success, IReadOnlyList<NaiveOperation> Failure);
+    KvTransaction Command,
+    IReadOnlyList<Func<NaiveStore, bool>> Compares,
+    IReadOnlyList<NaiveOperation> Success,
+    IReadOnlyList<NaiveOperation> Failure
+);
 
 /// <summary>One operation of a <see cref="NaiveTransaction"/>.</summary>
 /// <param name="PutBytes">Bytes of the key and the value that it puts.</param>
 /// <param name="Do">Carries it out; null for a nested transaction.</param>
 /// <param name="Nested">The nested transaction, if it is one.</param>
 /// <param name="PutKey">The key that it puts, if it is a put.</param>
-internal sealed record NaiveOperation(int PutBytes, Action<NaiveStore>? Do, NaiveTransaction? Nested = null, byte[]? PutKey = null);
+internal sealed record NaiveOperation(
+    int PutBytes,
+    Action<NaiveStore>? Do,
+    NaiveTransaction? Nested = null,
+    byte[]? PutKey = null
+);
 
-/// <summary>Makes random transactions: comparisons of every kind that hold about half of the time, and operations that often meet at the same keys.</summary>
+/// <summary>
+/// Makes random transactions: comparisons of every kind that hold about half of the time, and operations that often
+/// meet at the same keys.
+/// </summary>
 internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Func<KeyRange> nextRange)
 {
     /// <summary>Makes a transaction that keeps the rules.</summary>
@@ -80,7 +92,13 @@ internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Fu
                 default:
                     byte[] value = Bytes.Random(random, 0, 40);
                     operations.Put(new PutCommand(key, value));
-                    naive.Add(new NaiveOperation(key.Length + value.Length, store => store.Put(key, value, KvCondition.None), PutKey: key));
+                    naive.Add(
+                        new NaiveOperation(
+                            key.Length + value.Length,
+                            store => store.Put(key, value, KvCondition.None),
+                            PutKey: key
+                        )
+                    );
                     break;
             }
         }
@@ -92,7 +110,9 @@ internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Fu
     {
         KvCompareTarget target = (KvCompareTarget)random.Next(6);
         KvCompareOperator how = (KvCompareOperator)random.Next(4);
-        long number = target is KvCompareTarget.CreateRevision or KvCompareTarget.ModRevision ? Math.Max(0, revision - random.Next(40)) : random.Next(3);
+        long number = target is KvCompareTarget.CreateRevision or KvCompareTarget.ModRevision
+            ? Math.Max(0, revision - random.Next(40))
+            : random.Next(3);
         byte[] value = target == KvCompareTarget.Value ? Bytes.Random(random, 0, 2) : [];
         KeyRange? range = random.Next(4) == 0 ? nextRange() : null;
         return new KvCompare(range?.Start ?? nextKey(), range, target, how, number, value);

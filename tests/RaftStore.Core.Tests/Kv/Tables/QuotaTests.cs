@@ -19,16 +19,31 @@ public sealed class QuotaTests : IDisposable
     [Fact]
     public void Apply_AnyLog_RefusesExactlyTheWritesThatExceedAQuota()
     {
-        Gen<byte[]> key = Gen.OneOf("a", "a\0", "a\0b", "ab", "b", "bb", "c").Select(Bytes.Of).Select(bytes => bytes is [(byte)'c'] ? [255, 255] : bytes);
+        Gen<byte[]> key = Gen.OneOf("a", "a\0", "a\0b", "ab", "b", "bb", "c")
+            .Select(Bytes.Of)
+            .Select(bytes => bytes is [(byte)'c'] ? [255, 255] : bytes);
         Gen<byte[]> operation = Gen.Frequency(
             (6, Gen.Select(key, Gen.Int[0, 6], (name, length) => PutCommand.Encode(name, new byte[length]))),
             (1, key.Select(name => new PutCommand(name, default) { KeepsValue = true }.ToBytes())),
             (1, key.Select(name => PutCommand.Encode(name, [], lease: LeaseBinding.WithTtl(KvLease.MinTtlMs)))),
             (1, key.Select(name => DeleteCommand.Encode(name))),
             (1, key.Select(prefix => DeleteRangeCommand.Encode(KeyRange.Prefix(prefix)))),
-            (1, Gen.Select(key, key, Gen.Bool, (start, end, hasEnd) => DeleteRangeCommand.Encode(Bytes.Range(start, hasEnd ? end : null)))));
-        Gen<byte[]> transaction = Gen.Frequency((4, operation), (1, operation.Array[1, 3].Select(Transaction))).Array[1, 5].Select(Transaction);
-        Gen<byte[]> commands = Gen.Frequency((2, CommandGenerators.Quota), (3, operation), (4, transaction), (1, CommandGenerators.Small.Any));
+            (
+                1,
+                Gen.Select(key, key, Gen.Bool, (start, end, hasEnd) =>
+                    DeleteRangeCommand.Encode(Bytes.Range(start, hasEnd ? end : null))
+                )
+            )
+        );
+        Gen<byte[]> transaction = Gen.Frequency((4, operation), (1, operation.Array[1, 3].Select(Transaction)))
+            .Array[1, 5]
+            .Select(Transaction);
+        Gen<byte[]> commands = Gen.Frequency(
+            (2, CommandGenerators.Quota),
+            (3, operation),
+            (4, transaction),
+            (1, CommandGenerators.Small.Any)
+        );
         int refusals = 0;
 
         Step.Logs(commands, Gen.Const(false)).Sample(Check, iter: 200, threads: 1, print: Step.Print);
@@ -57,7 +72,15 @@ public sealed class QuotaTests : IDisposable
 
         Assert.Equal(("a", 156L, 10L), RefusalOf(Put("a1", 51)));
         Assert.Equal(("a", 156L, 10L), RefusalOf(Transaction([Put("a1", 0), Put("a4", 0)])));
-        Array.ForEach([Put("a1", 50), Put("a1", 40), DeleteCommand.Encode("a2"u8), Transaction([Put("a4", 50), DeleteCommand.Encode("a3"u8)])], Succeed);
+        Array.ForEach(
+            [
+                Put("a1", 50),
+                Put("a1", 40),
+                DeleteCommand.Encode("a2"u8),
+                Transaction([Put("a4", 50), DeleteCommand.Encode("a3"u8)]),
+            ],
+            Succeed
+        );
     }
 
     [Fact]
@@ -88,16 +111,22 @@ public sealed class QuotaTests : IDisposable
     public void Set_PrefixWithManyKeys_IsMeasuredInSlicesAndOnlyOnce()
     {
         const int Keys = 3200;
-        Array.ForEach([.. Enumerable.Range(0, Keys).Select(number => PutCommand.Encode(Bytes.Numbered("a", number), "v"u8))], Succeed);
+        Array.ForEach(
+            [.. Enumerable.Range(0, Keys).Select(number => PutCommand.Encode(Bytes.Numbered("a", number), "v"u8))],
+            Succeed
+        );
 
         Assert.InRange(SlicesOf(Set("a", 1)), 100, 110);
         Assert.Equal(1, SlicesOf(Set("a", 2)));
-        Assert.Equal((8L * Keys, Keys), _store.Current.Table<QuotasView>().All.Select(quota => (quota.UsedBytes, (int)quota.UsedKeys)).Single());
+        Assert.Equal(
+            (8L * Keys, Keys),
+            _store.Current.Table<QuotasView>().All.Select(quota => (quota.UsedBytes, (int)quota.UsedKeys)).Single()
+        );
 
         int SlicesOf(byte[] command)
         {
             int slices = 0;
-            for (_store.Begin(_store.Current.AppliedIndex + 1, 0, command); !_store.Continue(maxVersions: 1, out _);)
+            for (_store.Begin(_store.Current.AppliedIndex + 1, 0, command); !_store.Continue(maxVersions: 1, out _); )
             {
                 slices++;
             }
@@ -130,7 +159,13 @@ public sealed class QuotaTests : IDisposable
     {
         using KvStore store = new();
         byte[] put = PutCommand.Encode("t/k"u8, new byte[8000]);
-        byte[][] log = [StoreWriting.Setting("quotaBytes", 1 << 20), Set("t/", 10_000), PutCommand.Encode("other"u8, "v"u8), .. Enumerable.Repeat(put, 100)];
+        byte[][] log =
+        [
+            StoreWriting.Setting("quotaBytes", 1 << 20),
+            Set("t/", 10_000),
+            PutCommand.Encode("other"u8, "v"u8),
+            .. Enumerable.Repeat(put, 100),
+        ];
 
         Assert.All(log, command => Assert.Equal(KvStatus.Done, new Step(command).ApplyTo(store).Status));
 
@@ -158,25 +193,43 @@ public sealed class QuotaTests : IDisposable
         PrefixQuota quota = new("a/"u8.ToArray(), 1, 2, 3, 4) { Reserved = new UInt128(6, 5) };
         byte[] bytes = Bytes.Of(new KvResult(KvStatus.PrefixQuotaReached, 7, 0, 0, null) { Quota = quota });
 
-        Assert.Equal("01150300" + "00000000" + "0700000000000000" + "0000000000000000" + "0000000000000000"
-            + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000" + "0600000000000000" + "02000000" + "612F",
-            Convert.ToHexString(bytes));
+        Assert.Equal(
+            "01150300"
+                + "00000000"
+                + "0700000000000000"
+                + "0000000000000000"
+                + "0000000000000000"
+                + "0100000000000000"
+                + "0200000000000000"
+                + "0300000000000000"
+                + "0400000000000000"
+                + "0500000000000000"
+                + "0600000000000000"
+                + "02000000"
+                + "612F",
+            Convert.ToHexString(bytes)
+        );
         Assert.True(KvResult.TryRead(bytes, out KvResult read));
         Assert.Equal(bytes, Bytes.Of(read));
-        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.False(KvResult.TryRead(bytes.AsSpan(0, length), out _)));
+        Assert.All(Enumerable.Range(0, bytes.Length), length =>
+            Assert.False(KvResult.TryRead(bytes.AsSpan(0, length), out _))
+        );
     }
 
     [Theory]
     [InlineData("612FC3A9", "a/é")]
     [InlineData("61FFC3A9", "a%FF%C3%A9")]
     [InlineData("000A2225275C", "%00%0A%22%25%27%5C")]
-    public void Name_AnyPrefix_IsPrintable(string hex, string name) => Assert.Equal(name, new PrefixQuota(Convert.FromHexString(hex), 1, 1).Name);
+    public void Name_AnyPrefix_IsPrintable(string hex, string name) =>
+        Assert.Equal(name, new PrefixQuota(Convert.FromHexString(hex), 1, 1).Name);
 
-    internal static byte[] Set(string prefix, long maxBytes = KvLimits.None, long maxKeys = KvLimits.None)
-        => new SetQuotaCommand(Bytes.Of(prefix), maxBytes, maxKeys).ToBytes();
+    internal static byte[] Set(string prefix, long maxBytes = KvLimits.None, long maxKeys = KvLimits.None) =>
+        new SetQuotaCommand(Bytes.Of(prefix), maxBytes, maxKeys).ToBytes();
 
-    internal static void AssertExactUsage(KvView view)
-        => Assert.All(view.Table<QuotasView>().All, quota => Assert.Equal(UsageOf(quota, view), (quota.UsedBytes, quota.UsedKeys)));
+    internal static void AssertExactUsage(KvView view) =>
+        Assert.All(view.Table<QuotasView>().All, quota =>
+            Assert.Equal(UsageOf(quota, view), (quota.UsedBytes, quota.UsedKeys))
+        );
 
     private static (long Bytes, long Keys) UsageOf(PrefixQuota quota, KvView view)
     {
@@ -184,10 +237,13 @@ public sealed class QuotaTests : IDisposable
         return (items.Sum(item => item.Key.Length + item.Value.Length), items.Length);
     }
 
-    private static bool HasOutgrown(PrefixQuota before, KvView after) => UsageOf(before, after) is var (bytes, keys)
+    private static bool HasOutgrown(PrefixQuota before, KvView after) =>
+        UsageOf(before, after) is var (bytes, keys)
         && (bytes > Math.Max(before.MaxBytes, before.UsedBytes) || keys > Math.Max(before.MaxKeys, before.UsedKeys));
 
-    /// <summary>Judges by the keys alone, so it needs to know no command. A refused write is tried on a copy without quotas.</summary>
+    /// <summary>
+    /// Judges by the keys alone, so it needs to know no command. A refused write is tried on a copy without quotas.
+    /// </summary>
     /// <returns>The number of refusals.</returns>
     private static int CheckLog(Step[] log)
     {
@@ -202,10 +258,18 @@ public sealed class QuotaTests : IDisposable
             if (result.Status == KvStatus.PrefixQuotaReached)
             {
                 using KvStore unlimited = SnapshotBytes.Reload(store);
-                Assert.All(before, quota => Assert.Equal((quota.UsedBytes, quota.UsedKeys), UsageOf(quota, unlimited.Current)));
-                Assert.All(before, quota => unlimited.State.Quotas.Set(new PrefixQuota(quota.Prefix, KvLimits.None, KvLimits.None)));
-                bool isApplied = new Step(step.Command).ApplyTo(unlimited).Status is KvStatus.Done or KvStatus.ComparisonFailed;
-                Assert.True(!isApplied || HasOutgrown(result.Quota!, unlimited.Current), "a write was refused although it fits");
+                Assert.All(before, quota =>
+                    Assert.Equal((quota.UsedBytes, quota.UsedKeys), UsageOf(quota, unlimited.Current))
+                );
+                Assert.All(before, quota =>
+                    unlimited.State.Quotas.Set(new PrefixQuota(quota.Prefix, KvLimits.None, KvLimits.None))
+                );
+                bool isApplied =
+                    new Step(step.Command).ApplyTo(unlimited).Status is KvStatus.Done or KvStatus.ComparisonFailed;
+                Assert.True(
+                    !isApplied || HasOutgrown(result.Quota!, unlimited.Current),
+                    "a write was refused although it fits"
+                );
                 refusals++;
             }
         }

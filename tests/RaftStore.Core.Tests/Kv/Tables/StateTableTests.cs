@@ -6,7 +6,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Tests.Tables;
 
-/// <summary>A second table in addition to the settings, as leases and locks will be. It shows that a new one needs only its own file and a row.</summary>
+/// <summary>
+/// A second table in addition to the settings, as leases and locks will be. It shows that a new one needs only its own
+/// file and a row.
+/// </summary>
 public sealed class StateTableTests
 {
     private readonly NotesTable _notes = new();
@@ -15,7 +18,10 @@ public sealed class StateTableTests
 
     public StateTableTests()
     {
-        _state = new KvState(new KvLimits { QuotaBytes = 100 + KvLimits.VersionOverheadBytes }, new StateTableSet(_notes));
+        _state = new KvState(
+            new KvLimits { QuotaBytes = 100 + KvLimits.VersionOverheadBytes },
+            new StateTableSet(_notes)
+        );
         _store = new KvStore(_state);
     }
 

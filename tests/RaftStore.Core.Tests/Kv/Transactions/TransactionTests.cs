@@ -19,13 +19,25 @@ public sealed class TransactionTests
         for (int round = 0; round < 300; round++)
         {
             (int start, int width) = (random.Next(3000), 1 << random.Next(3, 12));
-            byte[][] operations = [.. Enumerable.Range(0, 120).Select(_ => start + random.Next(width))
-                .Select(key => random.Next(80) == 0 ? Delete(key) : Put(key))];
+            byte[][] operations =
+            [
+                .. Enumerable
+                    .Range(0, 120)
+                    .Select(_ => start + random.Next(width))
+                    .Select(key => random.Next(80) == 0 ? Delete(key) : Put(key)),
+            ];
 
-            Assert.Equal(KvStatus.Done, new Step(CommandGenerators.EncodeTransaction([], [operations], [])).ApplyTo(store, random.Next(2, 200)).Status);
+            Assert.Equal(
+                KvStatus.Done,
+                new Step(CommandGenerators.EncodeTransaction([], [operations], []))
+                    .ApplyTo(store, random.Next(2, 200))
+                    .Status
+            );
 
-            Assert.Equal(versions.Select(key => (Bytes.Text(Bytes.Numbered("k", key.Key)), key.Value)),
-                store.Current.ItemsAt(store.Current.Revision).Select(item => (Bytes.Text(item.Key), item.Version)));
+            Assert.Equal(
+                versions.Select(key => (Bytes.Text(Bytes.Numbered("k", key.Key)), key.Value)),
+                store.Current.ItemsAt(store.Current.Revision).Select(item => (Bytes.Text(item.Key), item.Version))
+            );
         }
 
         byte[] Put(int key)
@@ -92,8 +104,12 @@ public sealed class TransactionTests
         success.Read(new RangeQuery(Bytes.Range("a", null)) { Revision = revision });
 
         Assert.Equal(expected, Do(success.ToTransaction()).Status);
-        Assert.Equal(["a=2"], _store.Current.List(KeyRange.From(default), 3).Items.Select(item =>
-            $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}"));
+        Assert.Equal(
+            ["a=2"],
+            _store
+                .Current.List(KeyRange.From(default), 3)
+                .Items.Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}")
+        );
     }
 
     [Theory]
@@ -113,7 +129,8 @@ public sealed class TransactionTests
         {
             KvOperations success = new();
             success.Put(put);
-            KvStatus status = inTransaction ? Do(success.ToTransaction()).Status
+            KvStatus status = inTransaction
+                ? Do(success.ToTransaction()).Status
                 : _store.ApplyNext(put.Encode().Span).Status;
             return status;
         }
@@ -136,7 +153,13 @@ public sealed class TransactionTests
     [InlineData(KvCompareTarget.Lease, KvCompareOperator.Equal, 0, true, true)]
     [InlineData(KvCompareTarget.Exists, KvCompareOperator.Equal, 1, true, false)]
     [InlineData(KvCompareTarget.Exists, KvCompareOperator.Equal, 0, false, true)]
-    public void Comparison_OfNumber_ChoosesBranch(KvCompareTarget target, KvCompareOperator how, long number, bool holdsThere, bool holdsMissing)
+    public void Comparison_OfNumber_ChoosesBranch(
+        KvCompareTarget target,
+        KvCompareOperator how,
+        long number,
+        bool holdsThere,
+        bool holdsMissing
+    )
     {
         Put("k", "1");
         Put("k", "2");
@@ -172,7 +195,10 @@ public sealed class TransactionTests
         Put("d", "2");
         KeyRange range = Bytes.Range(start, end);
 
-        Assert.Equal(holds, Holds(new KvCompare(range.Start, range, KvCompareTarget.Version, KvCompareOperator.Equal, version, default)));
+        Assert.Equal(
+            holds,
+            Holds(new KvCompare(range.Start, range, KvCompareTarget.Version, KvCompareOperator.Equal, version, default))
+        );
     }
 
     [Fact]
@@ -212,7 +238,11 @@ public sealed class TransactionTests
     [Fact]
     public void Operation_Refused_ChangesNothing()
     {
-        _store.ApplyNext(SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 10)]));
+        _store.ApplyNext(
+            SettingsCommand.Encode([
+                new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 10),
+            ])
+        );
         KvOperations success = new();
         success.Put(new PutCommand("a"u8, "1"u8));
         success.Put(new PutCommand("b"u8, "12345678901"u8));
@@ -240,26 +270,58 @@ public sealed class TransactionTests
     [Fact]
     public void Keys_ChangedTwice_AreRefusedBeforeProposing()
     {
-        Assert.Contains("'a' twice", Problem(branch => { branch.Put(new("a"u8, "1"u8)); branch.Put(new("a"u8, "2"u8)); }));
-        Assert.Contains("'a' twice", Problem(branch => { branch.Put(new("a"u8, "1"u8)); branch.Delete(new DeleteCommand("a"u8)); }));
-        Assert.Contains("'b' twice", Problem(branch => { branch.Delete(new DeleteRangeCommand(Bytes.Range("a", "c"))); branch.Put(new("b"u8, "2"u8)); }));
-        Assert.Contains("'b' twice", Problem(branch =>
-        {
-            KvOperations nested = new();
-            nested.Put(new("b"u8, "1"u8));
-            branch.Transact(new KvTransaction([], new KvOperations(), nested));
-            branch.Put(new("b"u8, "1"u8));
-        }));
+        Assert.Contains(
+            "'a' twice",
+            Problem(branch =>
+            {
+                branch.Put(new("a"u8, "1"u8));
+                branch.Put(new("a"u8, "2"u8));
+            })
+        );
+        Assert.Contains(
+            "'a' twice",
+            Problem(branch =>
+            {
+                branch.Put(new("a"u8, "1"u8));
+                branch.Delete(new DeleteCommand("a"u8));
+            })
+        );
+        Assert.Contains(
+            "'b' twice",
+            Problem(branch =>
+            {
+                branch.Delete(new DeleteRangeCommand(Bytes.Range("a", "c")));
+                branch.Put(new("b"u8, "2"u8));
+            })
+        );
+        Assert.Contains(
+            "'b' twice",
+            Problem(branch =>
+            {
+                KvOperations nested = new();
+                nested.Put(new("b"u8, "1"u8));
+                branch.Transact(new KvTransaction([], new KvOperations(), nested));
+                branch.Put(new("b"u8, "1"u8));
+            })
+        );
 
-        Assert.Null(Problem(branch => { branch.Delete(new DeleteCommand("a"u8)); branch.Delete(new DeleteRangeCommand(Bytes.Range("a", "c"))); }));
-        Assert.Null(Problem(branch =>
-        {
-            KvOperations one = new();
-            KvOperations other = new();
-            one.Put(new("b"u8, "1"u8));
-            other.Put(new("b"u8, "2"u8));
-            branch.Transact(new KvTransaction([], one, other));
-        }));
+        Assert.Null(
+            Problem(branch =>
+            {
+                branch.Delete(new DeleteCommand("a"u8));
+                branch.Delete(new DeleteRangeCommand(Bytes.Range("a", "c")));
+            })
+        );
+        Assert.Null(
+            Problem(branch =>
+            {
+                KvOperations one = new();
+                KvOperations other = new();
+                one.Put(new("b"u8, "1"u8));
+                other.Put(new("b"u8, "2"u8));
+                branch.Transact(new KvTransaction([], one, other));
+            })
+        );
     }
 
     [Theory]
@@ -325,7 +387,11 @@ public sealed class TransactionTests
         Put("b", "2");
         KvOperations success = new();
         success.Read(new RangeQuery(Bytes.Range("a", null)));
-        KvTransaction reading = new([KvCompare.Of(Bytes.Of("a"), KvCompareTarget.Exists, KvCompareOperator.Equal, 1)], success, new KvOperations());
+        KvTransaction reading = new(
+            [KvCompare.Of(Bytes.Of("a"), KvCompareTarget.Exists, KvCompareOperator.Equal, 1)],
+            success,
+            new KvOperations()
+        );
 
         KvResult read = _store.Current.Read(reading);
 
@@ -384,10 +450,16 @@ public sealed class TransactionTests
     [Fact]
     public void Comparison_FailedOnTheLongestValue_StillReturnsAResult()
     {
-        _store.ApplyNext(SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 16 << 20)]));
+        _store.ApplyNext(
+            SettingsCommand.Encode([
+                new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 16 << 20),
+            ])
+        );
         _store.ApplyNext(PutCommand.Encode(Bytes.Of("k"), new byte[16 << 20]));
 
-        KvResult result = Do(new KvTransaction([KvCompare.OfValue(Bytes.Of("k"), KvCompareOperator.Equal, Bytes.Of("x"))], new(), new()));
+        KvResult result = Do(
+            new KvTransaction([KvCompare.OfValue(Bytes.Of("k"), KvCompareOperator.Equal, Bytes.Of("x"))], new(), new())
+        );
 
         Assert.Equal((KvStatus.ComparisonFailed, 16 << 20), (result.Status, result.Previous!.Value.Value.Length));
     }
@@ -399,11 +471,15 @@ public sealed class TransactionTests
         return success.ToTransaction().Check();
     }
 
-    private IEnumerable<string> ItemsOf(KvResult read)
-        => (read.Deferred is { } query ? _store.Current.Query(query).Items : read.Parts.Select(part => part.Previous!.Value))
-            .Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}");
+    private IEnumerable<string> ItemsOf(KvResult read) =>
+        (
+            read.Deferred is { } query
+                ? _store.Current.Query(query).Items
+                : read.Parts.Select(part => part.Previous!.Value)
+        ).Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}");
 
-    private bool Holds(KvCompare compare) => Do(new KvTransaction([compare], new KvOperations(), new KvOperations())).Status == KvStatus.Done;
+    private bool Holds(KvCompare compare) =>
+        Do(new KvTransaction([compare], new KvOperations(), new KvOperations())).Status == KvStatus.Done;
 
     private void Put(string key, string value) => _store.ApplyNext(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value)));
 

@@ -16,12 +16,17 @@ public sealed class BootstrapChaosTests
             for (int step = 0; step < 400 * initialMembers; step++)
             {
                 world.StepAtRandom();
-                Assert.True(world.EverFormed.Count <= 1, $"seed {seed}, step {step}: {world.EverFormed.Count} clusters were formed");
+                Assert.True(
+                    world.EverFormed.Count <= 1,
+                    $"seed {seed}, step {step}: {world.EverFormed.Count} clusters were formed"
+                );
             }
 
             world.Heal(rounds: 20);
-            Assert.True(world.EverFormed.Count == 1 && world.Machines.All(machine => machine.IsFormed),
-                $"seed {seed}: not everybody is formed after the network healed");
+            Assert.True(
+                world.EverFormed.Count == 1 && world.Machines.All(machine => machine.IsFormed),
+                $"seed {seed}: not everybody is formed after the network healed"
+            );
         }
     }
 
@@ -53,13 +58,24 @@ public sealed class BootstrapChaosTests
             world.Heal(rounds: 20);
             stopped += world.Machines.Count(machine => machine.StopReason is not null);
             formedAnew += world.EverFormed.Count > 1 ? 1 : 0;
-            Assert.Single(world.Machines.Where(machine => machine.Disk is not null).Select(machine => machine.Disk!.Cluster).Distinct());
+            Assert.Single(
+                world
+                    .Machines.Where(machine => machine.Disk is not null)
+                    .Select(machine => machine.Disk!.Cluster)
+                    .Distinct()
+            );
             Assert.True(
-                world.Machines.All(machine => machine.StopReason is not null || machine.Disk is { State: BootstrapPhase.Formed }),
-                $"seed {seed}: an initial member neither formed nor stopped after the network healed");
+                world.Machines.All(machine =>
+                    machine.StopReason is not null || machine.Disk is { State: BootstrapPhase.Formed }
+                ),
+                $"seed {seed}: an initial member neither formed nor stopped after the network healed"
+            );
         }
 
         Assert.True(stopped > 0, "no lost disk was ever refused: the runs do not reach what they are for");
-        Assert.True(formedAnew > 0 || initialMembers > 2, "no coordinator ever lost its disk alone: the runs do not reach what they are for");
+        Assert.True(
+            formedAnew > 0 || initialMembers > 2,
+            "no coordinator ever lost its disk alone: the runs do not reach what they are for"
+        );
     }
 }

@@ -35,8 +35,10 @@ public sealed class BootstrapCodecTests
     public void Codec_WireBytes_AreTheReleasedOnes() =>
         Assert.Equal(
             "0A026E3112026E321908070605040302012003290400000000000000"
-            + "31FFFFFFFFFFFFFFFF3A090A026E311203613A313A090A026E321203623A3241090000000000000048015202" + "6E32",
-            Convert.ToHexString(BootstrapCodec.Encode(Sample)));
+                + "31FFFFFFFFFFFFFFFF3A090A026E311203613A313A090A026E321203623A3241090000000000000048015202"
+                + "6E32",
+            Convert.ToHexString(BootstrapCodec.Encode(Sample))
+        );
 
     [Fact]
     public void Codec_CutOrFlippedBytes_NeverThrow()
@@ -60,7 +62,8 @@ public sealed class BootstrapCodecTests
         BootstrapStatus crowd = Sample with
         {
             InitialMembers = InitialCluster.Create(
-            Enumerable.Range(0, BootstrapCodec.MaxInitialMembers + 1).Select(i => ($"n{i:00}", "a:1")))
+                Enumerable.Range(0, BootstrapCodec.MaxInitialMembers + 1).Select(i => ($"n{i:00}", "a:1"))
+            ),
         };
         BootstrapStatus longName = Sample with { From = new string('x', HandshakeRules.MaxNameLength + 1) };
         BootstrapStatus noCluster = Sample with { Cluster = ClusterId.None };
@@ -81,7 +84,10 @@ public sealed class BootstrapCodecTests
             From = Name(0),
             To = Name(1),
             InitialMembers = InitialCluster.Create(
-                Enumerable.Range(0, BootstrapCodec.MaxInitialMembers).Select(i => (Name(i), new string('y', BootstrapCodec.MaxAddressLength)))),
+                Enumerable
+                    .Range(0, BootstrapCodec.MaxInitialMembers)
+                    .Select(i => (Name(i), new string('y', BootstrapCodec.MaxAddressLength)))
+            ),
             Met = [.. Enumerable.Range(0, BootstrapCodec.MaxInitialMembers).Select(Name)],
         };
 

@@ -41,7 +41,16 @@ public sealed class BootstrapProtocolTests
         Assert.Equal([1u, 2u, 3u], world.Machines.Select(machine => machine.Disk!.Node.Value));
     }
 
-    public static TheoryData<int, int, int> OrdersOfThree => new() { { 0, 1, 2 }, { 0, 2, 1 }, { 1, 0, 2 }, { 1, 2, 0 }, { 2, 0, 1 }, { 2, 1, 0 } };
+    public static TheoryData<int, int, int> OrdersOfThree =>
+        new()
+        {
+            { 0, 1, 2 },
+            { 0, 2, 1 },
+            { 1, 0, 2 },
+            { 1, 2, 0 },
+            { 2, 0, 1 },
+            { 2, 1, 0 },
+        };
 
     [Fact]
     public void InitialMembers_OneMissing_WriteNothingAndNameIt()
@@ -83,10 +92,12 @@ public sealed class BootstrapProtocolTests
     {
         BootstrapWorld world = new(initialMembers: 3, seed: 5);
         string[] parts = change.Split('=');
-        world["n2"].List = InitialCluster.Create(world.InitialMembers.Voters
-            .Where(member => member.Name != parts[0])
-            .Select(member => (member.Name, member.PeerAddress))
-            .Append((parts[0], parts[1])));
+        world["n2"].List = InitialCluster.Create(
+            world
+                .InitialMembers.Voters.Where(member => member.Name != parts[0])
+                .Select(member => (member.Name, member.PeerAddress))
+                .Append((parts[0], parts[1]))
+        );
         StartAll(world);
         Rounds(world, 10);
 
@@ -103,8 +114,10 @@ public sealed class BootstrapProtocolTests
     public void InitialMember_NotOnTheOthersList_IsShownTheirList()
     {
         BootstrapWorld world = new(initialMembers: 3, seed: 6);
-        Configuration longer =
-            InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
+        Configuration longer = InitialCluster.Create([
+            .. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)),
+            ("n4", "host4:7500"),
+        ]);
         BootstrapProtocol nonMember = new("n4", longer, identity: null, world.Draw);
         world.Start(world["n1"]);
 
@@ -135,14 +148,21 @@ public sealed class BootstrapProtocolTests
     {
         BootstrapWorld world = Formed(initialMembers: 3, seed: 15);
         ClusterId formed = world["n1"].Disk!.Cluster;
-        NodeIdentity unfinished = world["n3"].Disk! with { Cluster = new ClusterId(formed.Value ^ 1), State = BootstrapPhase.Forming };
+        NodeIdentity unfinished = world["n3"].Disk! with
+        {
+            Cluster = new ClusterId(formed.Value ^ 1),
+            State = BootstrapPhase.Forming,
+        };
         BootstrapWorld.Wipe(world["n3"]);
         world["n3"].Disk = unfinished;
         world.Start(world["n3"]);
         Rounds(world, 3);
 
         Assert.Equal(unfinished, world["n3"].Disk);
-        Assert.Contains($"belongs to cluster {unfinished.Cluster}, which was never formed, but the formed cluster {formed}", world["n3"].StopReason);
+        Assert.Contains(
+            $"belongs to cluster {unfinished.Cluster}, which was never formed, but the formed cluster {formed}",
+            world["n3"].StopReason
+        );
     }
 
     [Fact]
@@ -175,8 +195,10 @@ public sealed class BootstrapProtocolTests
     public void EmptyNode_MeetsFormedClusterWithoutItsName_Waits()
     {
         BootstrapWorld world = Formed(initialMembers: 3, seed: 9);
-        Configuration longer =
-            InitialCluster.Create([.. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)), ("n4", "host4:7500")]);
+        Configuration longer = InitialCluster.Create([
+            .. world.InitialMembers.Voters.Select(member => (member.Name, member.PeerAddress)),
+            ("n4", "host4:7500"),
+        ]);
         BootstrapProtocol newcomer = new("n4", longer, identity: null, world.Draw);
         for (int i = 0; i < 3; i++)
         {
@@ -192,8 +214,11 @@ public sealed class BootstrapProtocolTests
     {
         BootstrapWorld world = new(initialMembers: 3, seed: 10);
         StartAll(world);
-        RoundsUntil(world, () => world["n2"].Disk is not null && world["n3"].Disk is not null, stopBefore: machine => machine.Name == "n1"
-            && machine.Disk is not null);
+        RoundsUntil(
+            world,
+            () => world["n2"].Disk is not null && world["n3"].Disk is not null,
+            stopBefore: machine => machine.Name == "n1" && machine.Disk is not null
+        );
         ClusterId abandoned = world["n2"].Disk!.Cluster;
         Assert.Empty(world.EverFormed);
 
@@ -210,7 +235,11 @@ public sealed class BootstrapProtocolTests
     {
         BootstrapWorld world = new(initialMembers: 3, seed: 11);
         StartAll(world);
-        RoundsUntil(world, () => world["n2"].Disk is not null, stopBefore: machine => machine.Name == "n1" && machine.Disk is not null);
+        RoundsUntil(
+            world,
+            () => world["n2"].Disk is not null,
+            stopBefore: machine => machine.Name == "n1" && machine.Disk is not null
+        );
         BootstrapStatus late = world["n1"].Protocol!.StatusFor("n2");
         BootstrapStatus lateFormed = late with { IsFormed = true, Sequence = late.Sequence + 1 };
         BootstrapWorld.Wipe(world["n1"]);
@@ -280,13 +309,19 @@ public sealed class BootstrapProtocolTests
     public void FormingInitialMembers_GivenALongerList_PickAnotherId()
     {
         BootstrapWorld world = new(initialMembers: 4, seed: 14);
-        Configuration shorter = InitialCluster.Create(world.InitialMembers.Voters.Take(3).Select(member => (member.Name, member.PeerAddress)));
+        Configuration shorter = InitialCluster.Create(
+            world.InitialMembers.Voters.Take(3).Select(member => (member.Name, member.PeerAddress))
+        );
         foreach (Machine machine in world.Machines.Take(3))
         {
             world.Start(machine, shorter);
         }
 
-        RoundsUntil(world, () => world["n3"].Disk is not null, stopBefore: machine => machine.Name == "n1" && machine.Disk is not null);
+        RoundsUntil(
+            world,
+            () => world["n3"].Disk is not null,
+            stopBefore: machine => machine.Name == "n1" && machine.Disk is not null
+        );
         ClusterId abandoned = world["n1"].Disk!.Cluster;
         foreach (Machine machine in world.Machines)
         {
@@ -356,7 +391,9 @@ public sealed class BootstrapProtocolTests
         }
     }
 
-    /// <summary>Continues message by message until a condition holds. A node that has stopped writes nothing more.</summary>
+    /// <summary>
+    /// Continues message by message until a condition holds. A node that has stopped writes nothing more.
+    /// </summary>
     private static void RoundsUntil(BootstrapWorld world, Func<bool> holds, Func<Machine, bool> stopBefore)
     {
         for (int round = 0; round < 20; round++)

@@ -8,9 +8,19 @@ namespace RaftStore.Node.Tests.Bootstrap;
 
 public sealed class BootstrapStateTests
 {
-    private static readonly Configuration Three = InitialCluster.Create([("n1", "n1:1"), ("n2", "n2:1"), ("n3", "n3:1")]);
-    private static readonly PeerInfo Self =
-        new() { Name = "n1", Stage = NodeStage.Unknown, Incarnation = 11, PeerAddress = "n1:1", ClientAddress = "http://n1" };
+    private static readonly Configuration Three = InitialCluster.Create([
+        ("n1", "n1:1"),
+        ("n2", "n2:1"),
+        ("n3", "n3:1"),
+    ]);
+    private static readonly PeerInfo Self = new()
+    {
+        Name = "n1",
+        Stage = NodeStage.Unknown,
+        Incarnation = 11,
+        PeerAddress = "n1:1",
+        ClientAddress = "http://n1",
+    };
     private static readonly DiscoveryStep Found = new(DiscoveryAction.Bootstrap, "", Three);
     private static readonly DiscoveryStep Release = new(DiscoveryAction.Release, "", null);
 
@@ -76,8 +86,20 @@ public sealed class BootstrapStateTests
         Configuration other = InitialCluster.Create([("n1", "n1:1"), ("n4", "n4:1")]);
 
         Assert.Same(other, new BootstrapState(Self, discovery: null, Forming(), other).InitialMembers);
-        Assert.True(InitialCluster.AreEqual(Three,
-            new BootstrapState(Self, discovery: null, Forming() with { State = BootstrapPhase.Formed }, other).InitialMembers!));
+        Assert.True(
+            InitialCluster.AreEqual(
+                Three,
+                new BootstrapState(
+                    Self,
+                    discovery: null,
+                    Forming() with
+                    {
+                        State = BootstrapPhase.Formed,
+                    },
+                    other
+                ).InitialMembers!
+            )
+        );
     }
 
     [Fact]
@@ -97,12 +119,23 @@ public sealed class BootstrapStateTests
     [Fact]
     public void State_Over_ReportsTheMember()
     {
-        BootstrapState state = new(Self, Discovery(), Forming() with { State = BootstrapPhase.Formed }, configured: null);
+        BootstrapState state = new(
+            Self,
+            Discovery(),
+            Forming() with
+            {
+                State = BootstrapPhase.Formed,
+            },
+            configured: null
+        );
 
         state.BecameMember(new ClusterId(5), N1);
 
         PeerInfo said = state.RespondToProbe("n2", "n2:1", 0);
-        Assert.Equal((NodeStage.Formed, new ClusterId(5), N1, "http://n1"), (said.Stage, said.Cluster, said.Id, said.ClientAddress));
+        Assert.Equal(
+            (NodeStage.Formed, new ClusterId(5), N1, "http://n1"),
+            (said.Stage, said.Cluster, said.Id, said.ClientAddress)
+        );
     }
 
     private static PeerDiscovery Discovery() => new("n1", "n1:1", incarnation: 11, expect: 3);

@@ -4,7 +4,9 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Tests.Bootstrap;
 
-/// <summary>Initial members with disks, and a network that loses, repeats, delays and reorders messages, all driven by one seed.</summary>
+/// <summary>
+/// Initial members with disks, and a network that loses, repeats, delays and reorders messages, all driven by one seed.
+/// </summary>
 internal sealed class BootstrapWorld
 {
     private readonly Random _random;
@@ -15,7 +17,9 @@ internal sealed class BootstrapWorld
     public BootstrapWorld(int initialMembers, int seed)
     {
         _random = new Random(seed);
-        InitialMembers = InitialCluster.Create(Enumerable.Range(1, initialMembers).Select(i => ($"n{i}", $"host{i}:7500")));
+        InitialMembers = InitialCluster.Create(
+            Enumerable.Range(1, initialMembers).Select(i => ($"n{i}", $"host{i}:7500"))
+        );
         Machines = [.. InitialMembers.Voters.Select(member => new Machine(member.Name))];
     }
 
@@ -31,12 +35,21 @@ internal sealed class BootstrapWorld
     public ulong Draw() => (ulong)_random.NextInt64();
 
     public void Start(Machine machine, Configuration? list = null) =>
-        machine.Protocol = new BootstrapProtocol(machine.Name, list ?? machine.List ?? InitialMembers, machine.Disk, Draw);
+        machine.Protocol = new BootstrapProtocol(
+            machine.Name,
+            list ?? machine.List ?? InitialMembers,
+            machine.Disk,
+            Draw
+        );
 
     /// <summary>Kills a process. If it was writing an identity, the disk has either the old or the new one.</summary>
     public void Crash(Machine machine, bool writeReachedDisk)
     {
-        if (machine.IsUp && machine.Protocol!.Next() is { Action: BootstrapAction.WriteIdentity, Identity: { } identity } && writeReachedDisk)
+        if (
+            machine.IsUp
+            && machine.Protocol!.Next() is { Action: BootstrapAction.WriteIdentity, Identity: { } identity }
+            && writeReachedDisk
+        )
         {
             SetDisk(machine, identity);
         }
@@ -54,7 +67,10 @@ internal sealed class BootstrapWorld
     /// <summary>Makes an identity durable in two steps, between which anything may happen.</summary>
     public void FinishWrite(Machine machine)
     {
-        if (machine.IsUp && machine.Protocol!.Next() is { Action: BootstrapAction.WriteIdentity, Identity: { } identity })
+        if (
+            machine.IsUp
+            && machine.Protocol!.Next() is { Action: BootstrapAction.WriteIdentity, Identity: { } identity }
+        )
         {
             SetDisk(machine, identity);
             machine.Protocol.IdentitySynced();

@@ -5,8 +5,11 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Tests.Bootstrap;
 
-/// <summary>Nodes that discover each other, with every request and every step in an order drawn from a seed. The bootstrap that follows is simplified: the
-/// first initial member starts, each one that is still firm follows, and all become formed together.</summary>
+/// <summary>
+/// Nodes that discover each other, with every request and every step in an order drawn from a seed. The bootstrap that
+/// follows is simplified: the first initial member starts, each one that is still firm follows, and all become formed
+/// together.
+/// </summary>
 internal sealed class DiscoveryWorld
 {
     private readonly Random _random;
@@ -16,7 +19,12 @@ internal sealed class DiscoveryWorld
     {
         _random = new Random(seed);
         _expect = expect;
-        Nodes = [.. Enumerable.Range(1, nodes).Select(i => new DiscoveryNode($"n{i}", new PeerDiscovery($"n{i}", $"n{i}:1", (ulong)i, expect)))];
+        Nodes =
+        [
+            .. Enumerable
+                .Range(1, nodes)
+                .Select(i => new DiscoveryNode($"n{i}", new PeerDiscovery($"n{i}", $"n{i}:1", (ulong)i, expect))),
+        ];
     }
 
     public IReadOnlyList<DiscoveryNode> Nodes { get; }
@@ -47,13 +55,19 @@ internal sealed class DiscoveryWorld
 
     public void RunUntilSettled(Func<DiscoveryNode, string[]> shown)
     {
-        for (int rounds = 0; rounds < 100 && !Nodes.All(node => node.Formed is not null || node.Last?.Action == DiscoveryAction.Join); rounds++)
+        for (
+            int rounds = 0;
+            rounds < 100 && !Nodes.All(node => node.Formed is not null || node.Last?.Action == DiscoveryAction.Join);
+            rounds++
+        )
         {
             Run(100, shown);
         }
     }
 
-    /// <summary>Checks that there are no two clusters where a node of one had asked a node of the other before it became firm.</summary>
+    /// <summary>
+    /// Checks that there are no two clusters where a node of one had asked a node of the other before it became firm.
+    /// </summary>
     public void CheckFormed()
     {
         foreach (Configuration one in FormedLists)
@@ -90,7 +104,9 @@ internal sealed class DiscoveryWorld
                 node.Asked.Add(asked.Name);
             }
 
-            node.Responses.Add(new ProbeResult(address, asked is null ? null : Describe(asked, node), asked is null ? "nobody" : ""));
+            node.Responses.Add(
+                new ProbeResult(address, asked is null ? null : Describe(asked, node), asked is null ? "nobody" : "")
+            );
         }
         else
         {
@@ -101,8 +117,10 @@ internal sealed class DiscoveryWorld
                 node.AskedBeforeFirm = [.. node.Asked];
             }
 
-            node.Firm = node.Last.Action == DiscoveryAction.Bootstrap ? node.Last.InitialMembers
-                : node.Last.Action == DiscoveryAction.Release ? node.Fixed : node.Firm;
+            node.Firm =
+                node.Last.Action == DiscoveryAction.Bootstrap ? node.Last.InitialMembers
+                : node.Last.Action == DiscoveryAction.Release ? node.Fixed
+                : node.Firm;
         }
     }
 
@@ -113,10 +131,14 @@ internal sealed class DiscoveryWorld
             return;
         }
 
-        DiscoveryNode[] initialMembers = [.. list.Voters.Select(member => Nodes.Single(other => other.Name == member.Name))];
-        bool mayFix = node.Name == list.Voters[0].Name
-            ? initialMembers.All(initial => initial.Firm is { } firm && InitialCluster.AreEqual(firm, list))
-            : initialMembers[0].Fixed is { } asked && InitialCluster.AreEqual(asked, list);
+        DiscoveryNode[] initialMembers =
+        [
+            .. list.Voters.Select(member => Nodes.Single(other => other.Name == member.Name)),
+        ];
+        bool mayFix =
+            node.Name == list.Voters[0].Name
+                ? initialMembers.All(initial => initial.Firm is { } firm && InitialCluster.AreEqual(firm, list))
+                : initialMembers[0].Fixed is { } asked && InitialCluster.AreEqual(asked, list);
         if (node.Fixed is null && mayFix)
         {
             node.Fixed = list;
@@ -141,7 +163,7 @@ internal sealed class DiscoveryWorld
             Stage = NodeStage.Discovering,
             Incarnation = (ulong)(Nodes.ToList().IndexOf(node) + 1),
             PeerAddress = $"{node.Name}:1",
-            Expect = _expect
+            Expect = _expect,
         };
         if (node.Formed is { } formed)
         {
@@ -149,7 +171,7 @@ internal sealed class DiscoveryWorld
             {
                 Stage = NodeStage.Formed,
                 Cluster = new ClusterId((ulong)FormedLists.IndexOf(formed) + 1),
-                ClientAddress = $"http://{node.Name}"
+                ClientAddress = $"http://{node.Name}",
             };
         }
 

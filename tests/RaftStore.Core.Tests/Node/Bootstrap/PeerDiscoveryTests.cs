@@ -14,7 +14,9 @@ public sealed class PeerDiscoveryTests
 
         world.RunUntilSettled(node => world.Names);
 
-        Assert.All(world.Nodes, node => Assert.Equal(["n1", "n2", "n3"], node.Formed!.Voters.Select(member => member.Name)));
+        Assert.All(world.Nodes, node =>
+            Assert.Equal(["n1", "n2", "n3"], node.Formed!.Voters.Select(member => member.Name))
+        );
     }
 
     [Fact]
@@ -54,9 +56,17 @@ public sealed class PeerDiscoveryTests
     public void Discovery_FormedClusterResponds_IsJoined()
     {
         PeerDiscovery discovery = new("n4", "n4:1", incarnation: 4, expect: 3);
-        PeerInfo member = InfoOf("n1", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n1" };
+        PeerInfo member = InfoOf("n1", NodeStage.Formed) with
+        {
+            Cluster = new ClusterId(7),
+            ClientAddress = "http://n1",
+        };
 
-        DiscoveryStep step = Round(discovery, new ProbeResult("n1:1", member, ""), new ProbeResult("n2:1", null, "refused"));
+        DiscoveryStep step = Round(
+            discovery,
+            new ProbeResult("n1:1", member, ""),
+            new ProbeResult("n2:1", null, "refused")
+        );
 
         Assert.Equal((DiscoveryAction.Join, "http://n1"), (step.Action, Assert.Single(step.Clients)));
     }
@@ -69,7 +79,8 @@ public sealed class PeerDiscoveryTests
         DiscoveryStep step = Round(
             discovery,
             new ProbeResult("n1:1", InfoOf("n1", NodeStage.Formed) with { Cluster = new ClusterId(7) }, ""),
-            new ProbeResult("n2:1", InfoOf("n2", NodeStage.Formed) with { Cluster = new ClusterId(8) }, ""));
+            new ProbeResult("n2:1", InfoOf("n2", NodeStage.Formed) with { Cluster = new ClusterId(8) }, "")
+        );
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.Contains("different clusters", step.Detail);
@@ -79,7 +90,12 @@ public sealed class PeerDiscoveryTests
     [InlineData("n2", 3, "n2", "two nodes call themselves n2")]
     [InlineData("n1", 3, "n3", "two nodes call themselves n1")]
     [InlineData("n2", 5, "n3", "n2 (n2:1) expects 5 initial members, but this node expects 3")]
-    public void Discovery_DuplicateNameOrOtherNumber_BootstrapsNothing(string second, int expect, string third, string said)
+    public void Discovery_DuplicateNameOrOtherNumber_BootstrapsNothing(
+        string second,
+        int expect,
+        string third,
+        string said
+    )
     {
         PeerDiscovery discovery = new("n1", "n1:1", incarnation: 1, expect: 3);
         ProbeResult[] responses =
@@ -101,14 +117,35 @@ public sealed class PeerDiscoveryTests
     {
         PeerDiscovery discovery = new("n1", "n1:1", incarnation: 1, expect: 2);
         Configuration choice = InitialCluster.Create([("n1", "n1:1"), ("n2", "n2:1")]);
-        ProbeResult second = new("n2:1", InfoOf("n2", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
-        ProbeResult member = new("n5:1", InfoOf("n5", NodeStage.Formed) with { Cluster = new ClusterId(7), ClientAddress = "http://n5" }, "");
+        ProbeResult second = new(
+            "n2:1",
+            InfoOf("n2", NodeStage.Discovering) with
+            {
+                Expect = 2,
+                InitialMembers = choice,
+            },
+            ""
+        );
+        ProbeResult member = new(
+            "n5:1",
+            InfoOf("n5", NodeStage.Formed) with
+            {
+                Cluster = new ClusterId(7),
+                ClientAddress = "http://n5",
+            },
+            ""
+        );
         Round(discovery, second);
         Assert.Equal(DiscoveryAction.Bootstrap, Round(discovery, second).Action);
         Assert.Equal(DiscoveryAction.Release, Round(discovery, second, member).Action);
 
         Assert.Contains("n5:1", discovery.AddressesToProbe(["n2:1"]));
-        DiscoveryStep step = discovery.CompleteRound([second, new ProbeResult("n5:1", null, "no response in time")], ["n2:1"], "", 0);
+        DiscoveryStep step = discovery.CompleteRound(
+            [second, new ProbeResult("n5:1", null, "no response in time")],
+            ["n2:1"],
+            "",
+            0
+        );
         Assert.Equal(DiscoveryAction.Wait, step.Action);
         Assert.StartsWith("found 2 of 2: n1 (n1:1), n2 (n2:1); n5:1 does not respond", step.Detail);
 
@@ -133,7 +170,15 @@ public sealed class PeerDiscoveryTests
     {
         PeerDiscovery discovery = new("n2", "n2:1", incarnation: 2, expect: 2);
         Configuration choice = InitialCluster.Create([("n2", "n2:1"), ("n3", "n3:1")]);
-        ProbeResult third = new("n3:1", InfoOf("n3", NodeStage.Discovering) with { Expect = 2, InitialMembers = choice }, "");
+        ProbeResult third = new(
+            "n3:1",
+            InfoOf("n3", NodeStage.Discovering) with
+            {
+                Expect = 2,
+                InitialMembers = choice,
+            },
+            ""
+        );
         Round(discovery, third);
 
         discovery.AddressesToProbe(["n3:1"]);
@@ -144,7 +189,9 @@ public sealed class PeerDiscoveryTests
         Assert.Contains("n1:1", discovery.AddressesToProbe(["n3:1"]));
     }
 
-    /// <summary>DNS gives everybody different results that keep changing; in the end it gives everybody the full list.</summary>
+    /// <summary>
+    /// DNS gives everybody different results that keep changing; in the end it gives everybody the full list.
+    /// </summary>
     [Theory]
     [InlineData(3, 6)]
     [InlineData(2, 5)]
@@ -163,9 +210,12 @@ public sealed class PeerDiscoveryTests
             if (world.FormedLists.Count == 1)
             {
                 single++;
-                Assert.All(world.Nodes,
-                    node => Assert.True(node.Formed is not null || node.Last!.Action == DiscoveryAction.Join || node.Fixed is not null,
-                    $"seed {seed}: {node.Name} {node.Last!.Detail}"));
+                Assert.All(world.Nodes, node =>
+                    Assert.True(
+                        node.Formed is not null || node.Last!.Action == DiscoveryAction.Join || node.Fixed is not null,
+                        $"seed {seed}: {node.Name} {node.Last!.Detail}"
+                    )
+                );
             }
         }
 
@@ -173,7 +223,14 @@ public sealed class PeerDiscoveryTests
     }
 
     private static PeerInfo InfoOf(string name, NodeStage stage) =>
-        new() { Name = name, Stage = stage, Incarnation = (ulong)name[1] * 100, PeerAddress = $"{name}:1", Expect = stage == NodeStage.Discovering ? 3 : 0 };
+        new()
+        {
+            Name = name,
+            Stage = stage,
+            Incarnation = (ulong)name[1] * 100,
+            PeerAddress = $"{name}:1",
+            Expect = stage == NodeStage.Discovering ? 3 : 0,
+        };
 
     private static DiscoveryStep Round(PeerDiscovery discovery, params ProbeResult[] responses)
     {

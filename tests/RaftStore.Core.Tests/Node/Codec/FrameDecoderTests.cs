@@ -15,9 +15,15 @@ public sealed class FrameDecoderTests
     public void TryDecode_NestedRecordCutShort_IsRefused()
     {
         byte[] frame = Convert.FromHexString(
-            "400000004000000037D4B37933010000887766554433221102000000010000000700000000000000092B000000000000001011180222FFFFFFFF071864208020");
+            "400000004000000037D4B37933010000887766554433221102000000010000000700000000000000092B000000000000001011180222FFFFFFFF071864208020"
+        );
 
-        string? error = FrameSamples.Decoder.TryDecode(FrameSamples.From, PeerChannel.Control, frame, out Message? message);
+        string? error = FrameSamples.Decoder.TryDecode(
+            FrameSamples.From,
+            PeerChannel.Control,
+            frame,
+            out Message? message
+        );
 
         Assert.Contains("malformed", error);
         Assert.Null(message);
@@ -28,7 +34,11 @@ public sealed class FrameDecoderTests
     public void TryDecode_TooManyMembers_IsRefusedBeforeReadingThem()
     {
         const int members = 1_000_000;
-        FrameWriter writer = new(FrameKind.ClusterStatusResponse, new FrameEnvelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, 1), 2 * members);
+        FrameWriter writer = new(
+            FrameKind.ClusterStatusResponse,
+            new FrameEnvelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, 1),
+            2 * members
+        );
         Span<byte> record = writer.Reserve(2 * members);
         for (int i = 0; i < members; i++)
         {
@@ -47,7 +57,9 @@ public sealed class FrameDecoderTests
     {
         foreach (Message message in FrameSamples.Messages())
         {
-            byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, message, out PeerChannel channel));
+            byte[] frame = FrameSamples.Bytes(
+                MessageEncoder.Encode(FrameSamples.Cluster, message, out PeerChannel channel)
+            );
             Assert.Equal(channel, FrameSamples.ChannelOf(frame));
 
             Message decoded = Decode(frame);
@@ -56,8 +68,10 @@ public sealed class FrameDecoderTests
             {
                 AppendEntries copy = Assert.IsType<AppendEntries>(decoded);
                 Assert.Equal(append with { Batches = [] }, copy with { Batches = [] });
-                Assert.Equal(append.Batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)),
-                    copy.Batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)));
+                Assert.Equal(
+                    append.Batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)),
+                    copy.Batches.Select(batch => Convert.ToHexString(batch.Bytes.Span))
+                );
             }
             else
             {
@@ -69,7 +83,10 @@ public sealed class FrameDecoderTests
     [Fact]
     public void TryDecode_SilentMembers_RoundTripInTheReleasedBytes()
     {
-        RoundTripResponse response = FrameSamples.Messages().OfType<RoundTripResponse>().Single() with { SilentMembers = [N3, N4] };
+        RoundTripResponse response = FrameSamples.Messages().OfType<RoundTripResponse>().Single() with
+        {
+            SilentMembers = [N3, N4],
+        };
 
         byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, response, out _));
 
@@ -82,7 +99,10 @@ public sealed class FrameDecoderTests
     {
         InstallSnapshot chunk = Assert.IsType<InstallSnapshot>(Decode(FrameSamples.Bytes(FrameSamples.Chunk())));
 
-        Assert.Equal((new EntryId(5, 6), 1234L, 100L), (chunk.Snapshot.LastIncluded, chunk.Snapshot.ClusterTimeMs, chunk.Snapshot.LengthBytes));
+        Assert.Equal(
+            (new EntryId(5, 6), 1234L, 100L),
+            (chunk.Snapshot.LastIncluded, chunk.Snapshot.ClusterTimeMs, chunk.Snapshot.LengthBytes)
+        );
         Assert.Equal(FrameSamples.Members.Voters.AsEnumerable(), chunk.Snapshot.Configuration.Voters.AsEnumerable());
         Assert.Equal(10, chunk.OffsetBytes);
         Assert.Equal("ABABABAB", Convert.ToHexString(chunk.Data.Span));
@@ -91,10 +111,16 @@ public sealed class FrameDecoderTests
     [Fact]
     public void TryDecode_ForwardedCommands_RoundTripInOrder()
     {
-        ForwardRequest request = Assert.IsType<ForwardRequest>(Decode(FrameSamples.Bytes(FrameSamples.Forward("x", "yz"))));
+        ForwardRequest request = Assert.IsType<ForwardRequest>(
+            Decode(FrameSamples.Bytes(FrameSamples.Forward("x", "yz")))
+        );
 
-        Assert.Equal([(1000UL, 1000U, "78"), (1001UL, 1000U, "797A")],
-            request.Commands.Select(command => (command.Id, command.TimeoutMs, Convert.ToHexString(command.Command.Span))));
+        Assert.Equal(
+            [(1000UL, 1000U, "78"), (1001UL, 1000U, "797A")],
+            request.Commands.Select(command =>
+                (command.Id, command.TimeoutMs, Convert.ToHexString(command.Command.Span))
+            )
+        );
         Assert.Equal(FrameSamples.Term, request.Term);
     }
 
@@ -105,7 +131,10 @@ public sealed class FrameDecoderTests
 
         ForwardRequest request = Assert.IsType<ForwardRequest>(Decode(frame));
 
-        Assert.EndsWith("797A" + "01000000" + "0AF7651916CD43DD8448EB211C80319C" + "B7AD6B7169203331", Convert.ToHexString(frame));
+        Assert.EndsWith(
+            "797A" + "01000000" + "0AF7651916CD43DD8448EB211C80319C" + "B7AD6B7169203331",
+            Convert.ToHexString(frame)
+        );
         Assert.Equal(new(1001, Span), Assert.Single(request.Traces!));
         Assert.Equal(3, request.CommandBytes);
     }
@@ -117,7 +146,9 @@ public sealed class FrameDecoderTests
         byte[][] cut = [.. Enumerable.Range(1, ForwardCodec.TraceBytes - 1).Select(missing => whole[..^missing])];
         Array.ForEach(cut, frame => FrameSamples.Reseal(frame, frame.Length));
 
-        Assert.All([.. cut, TracedForward(1, 1), TracedForward(2)], frame => Assert.Equal("a ForwardRequest is malformed", ErrorOf(frame, PeerChannel.Bulk)));
+        Assert.All([.. cut, TracedForward(1, 1), TracedForward(2)], frame =>
+            Assert.Equal("a ForwardRequest is malformed", ErrorOf(frame, PeerChannel.Bulk))
+        );
     }
 
     [Fact]
@@ -125,7 +156,10 @@ public sealed class FrameDecoderTests
     {
         ForwardResponse response = Assert.IsType<ForwardResponse>(Decode(FrameSamples.Bytes(FrameSamples.Results())));
 
-        Assert.Equal(new ForwardedResult(1000, ForwardOutcome.Applied, new KvResult(KvStatus.Done, 12, 3, 0, null)), response.Results[0]);
+        Assert.Equal(
+            new ForwardedResult(1000, ForwardOutcome.Applied, new KvResult(KvStatus.Done, 12, 3, 0, null)),
+            response.Results[0]
+        );
         Assert.Equal(new ForwardedResult(1001, ForwardOutcome.NotLeader, default), response.Results[1]);
     }
 
@@ -135,16 +169,34 @@ public sealed class FrameDecoderTests
         ClusterStatusResponse response = Assert.IsType<ClusterStatusResponse>(Decode(FrameSamples.Frames().Last()));
 
         ClusterMemberView member = Assert.Single(response.View!.Members);
-        Assert.Equal(new ClusterMemberView(FrameSamples.Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7)), member);
-        Assert.Equal((true, FrameSamples.From, FrameSamples.Term, 9L),
-            (response.View.FromLeader, response.View.Leader, response.View.Term, response.View.CommitIndex));
+        Assert.Equal(
+            new ClusterMemberView(
+                FrameSamples.Members.Voters[0],
+                IsVoter: true,
+                IsCaughtUp: false,
+                9,
+                8,
+                -1,
+                new SnapshotTransfer(5, 7)
+            ),
+            member
+        );
+        Assert.Equal(
+            (true, FrameSamples.From, FrameSamples.Term, 9L),
+            (response.View.FromLeader, response.View.Leader, response.View.Term, response.View.CommitIndex)
+        );
     }
 
     [Fact]
     public void TryDecode_Batches_AreSlicesOfTheFrame()
     {
         byte[] frame = FrameSamples.Bytes(
-            MessageEncoder.Encode(FrameSamples.Cluster, FrameSamples.Messages().First(message => message is AppendEntries { Batches.Length: 2 }), out _));
+            MessageEncoder.Encode(
+                FrameSamples.Cluster,
+                FrameSamples.Messages().First(message => message is AppendEntries { Batches.Length: 2 }),
+                out _
+            )
+        );
 
         AppendEntries append = Assert.IsType<AppendEntries>(Decode(frame));
 
@@ -176,12 +228,25 @@ public sealed class FrameDecoderTests
             {
                 byte[] cut = frame[..length];
                 FrameSamples.Reseal(cut, Math.Min(length, FrameSamples.HeadLengthOf(frame)));
-                string? error = FrameSamples.Decoder.TryDecode(FrameSamples.From, FrameSamples.ChannelOf(frame), cut, out Message? message);
+                string? error = FrameSamples.Decoder.TryDecode(
+                    FrameSamples.From,
+                    FrameSamples.ChannelOf(frame),
+                    cut,
+                    out Message? message
+                );
 
                 // Protobuf and chunk data may still be valid when cut short; a fixed layout may not.
-                bool mayBeShorter = (FrameKind)frame[12] is FrameKind.ClusterStatusRequest or FrameKind.ClusterStatusResponse
-                    or FrameKind.AdminRequest or FrameKind.AdminResponse or FrameKind.InstallSnapshot;
-                Assert.True(error is not null || (mayBeShorter && message is not null), $"kind {frame[12]} cut to {length}");
+                bool mayBeShorter =
+                    (FrameKind)frame[12]
+                    is FrameKind.ClusterStatusRequest
+                        or FrameKind.ClusterStatusResponse
+                        or FrameKind.AdminRequest
+                        or FrameKind.AdminResponse
+                        or FrameKind.InstallSnapshot;
+                Assert.True(
+                    error is not null || (mayBeShorter && message is not null),
+                    $"kind {frame[12]} cut to {length}"
+                );
             }
         }
     }
@@ -231,7 +296,9 @@ public sealed class FrameDecoderTests
         {
             byte[] frame = new byte[random.Next(FrameEnvelope.MessageOffset, 200)];
             random.NextBytes(frame);
-            byte[] sample = FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, FrameSamples.Messages().First(), out _));
+            byte[] sample = FrameSamples.Bytes(
+                MessageEncoder.Encode(FrameSamples.Cluster, FrameSamples.Messages().First(), out _)
+            );
             sample.AsSpan(13, FrameEnvelope.MessageOffset - 13).CopyTo(frame.AsSpan(13));
             frame[12] = (byte)random.Next(0, 52);
             int headLength = random.Next(FrameEnvelope.MessageOffset, frame.Length + 1);
@@ -258,30 +325,58 @@ public sealed class FrameDecoderTests
     {
         byte[] frame = FrameSamples.Frames().First();
 
-        Assert.NotNull(new FrameDecoder(new ClusterId(1), FrameSamples.To).TryDecode(FrameSamples.From, PeerChannel.Control, frame, out _));
-        Assert.NotNull(new FrameDecoder(FrameSamples.Cluster, N3).TryDecode(FrameSamples.From, PeerChannel.Control, frame, out _));
+        Assert.NotNull(
+            new FrameDecoder(new ClusterId(1), FrameSamples.To).TryDecode(
+                FrameSamples.From,
+                PeerChannel.Control,
+                frame,
+                out _
+            )
+        );
+        Assert.NotNull(
+            new FrameDecoder(FrameSamples.Cluster, N3).TryDecode(FrameSamples.From, PeerChannel.Control, frame, out _)
+        );
         Assert.NotNull(FrameSamples.Decoder.TryDecode(N3, PeerChannel.Control, frame, out _));
     }
 
     [Fact]
     public void TryDecode_BatchesWithAGap_IsRefused()
     {
-        AppendEntries append = new(FrameSamples.From, FrameSamples.To, FrameSamples.Term, new EntryId(5, 6), [FrameSamples.Batch(7, 6, "a")], 4);
+        AppendEntries append = new(
+            FrameSamples.From,
+            FrameSamples.To,
+            FrameSamples.Term,
+            new EntryId(5, 6),
+            [FrameSamples.Batch(7, 6, "a")],
+            4
+        );
 
-        Assert.Contains("cannot follow", ErrorOf(FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, append, out _)), PeerChannel.Bulk));
+        Assert.Contains(
+            "cannot follow",
+            ErrorOf(FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, append, out _)), PeerChannel.Bulk)
+        );
     }
 
     [Fact]
     public void TryDecode_BatchOfALaterTermThanItsMessage_IsRefused()
     {
-        AppendEntries append = new(FrameSamples.From, FrameSamples.To, FrameSamples.Term, new EntryId(5, 6), [FrameSamples.Batch(6, 8, "a")], 4);
+        AppendEntries append = new(
+            FrameSamples.From,
+            FrameSamples.To,
+            FrameSamples.Term,
+            new EntryId(5, 6),
+            [FrameSamples.Batch(6, 8, "a")],
+            4
+        );
 
-        Assert.NotNull(ErrorOf(FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, append, out _)), PeerChannel.Bulk));
+        Assert.NotNull(
+            ErrorOf(FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, append, out _)), PeerChannel.Bulk)
+        );
     }
 
     [Fact]
-    public void TryDecode_ForwardedCommandWithoutBytes_IsRefused()
-        => Assert.NotNull(ErrorOf(FrameSamples.Bytes(FrameSamples.Forward("x", "")), PeerChannel.Bulk));
+    public void TryDecode_ForwardedCommandWithoutBytes_IsRefused() =>
+        Assert.NotNull(ErrorOf(FrameSamples.Bytes(FrameSamples.Forward("x", "")), PeerChannel.Bulk));
 
     [Theory]
     [InlineData(new byte[] { 0, 0, 0 }, -1)]
@@ -290,19 +385,36 @@ public sealed class FrameDecoderTests
     [InlineData(new byte[] { 0, 0, 2, 1 }, PeerFrames.MaxLengthBytes)]
     [InlineData(new byte[] { 1, 0, 2, 1 }, -1)]
     [InlineData(new byte[] { 255, 255, 255, 255 }, -1)]
-    public void PeekLengthBytes_OutOfRange_IsRefused(byte[] start, int expected) => Assert.Equal(expected, PeerFrames.PeekLengthBytes(start));
+    public void PeekLengthBytes_OutOfRange_IsRefused(byte[] start, int expected) =>
+        Assert.Equal(expected, PeerFrames.PeekLengthBytes(start));
 
-    private static ActivityContext Span => new(
-        ActivityTraceId.CreateFromString("0af7651916cd43dd8448eb211c80319c"), ActivitySpanId.CreateFromString("b7ad6b7169203331"), ActivityTraceFlags.Recorded,
-        isRemote: true);
+    private static ActivityContext Span =>
+        new(
+            ActivityTraceId.CreateFromString("0af7651916cd43dd8448eb211c80319c"),
+            ActivitySpanId.CreateFromString("b7ad6b7169203331"),
+            ActivityTraceFlags.Recorded,
+            isRemote: true
+        );
 
-    private static byte[] TracedForward(params int[] positions) => FrameSamples.Bytes(ForwardCodec.Encode(
-        new FrameEnvelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, FrameSamples.Term),
-        [new(1000, TimeoutMs: 1000, "x"u8.ToArray()), new(1001, TimeoutMs: 1000, "yz"u8.ToArray())], [.. positions.Select(position => (position, Span))]));
+    private static byte[] TracedForward(params int[] positions) =>
+        FrameSamples.Bytes(
+            ForwardCodec.Encode(
+                new FrameEnvelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, FrameSamples.Term),
+                [new(1000, TimeoutMs: 1000, "x"u8.ToArray()), new(1001, TimeoutMs: 1000, "yz"u8.ToArray())],
+                [.. positions.Select(position => (position, Span))]
+            )
+        );
 
     private static Message Decode(byte[] frame)
     {
-        Assert.Null(FrameSamples.Decoder.TryDecode(FrameSamples.From, FrameSamples.ChannelOf(frame), frame, out Message? message));
+        Assert.Null(
+            FrameSamples.Decoder.TryDecode(
+                FrameSamples.From,
+                FrameSamples.ChannelOf(frame),
+                frame,
+                out Message? message
+            )
+        );
         return message!;
     }
 

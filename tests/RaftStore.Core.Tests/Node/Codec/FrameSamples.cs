@@ -18,17 +18,20 @@ internal static class FrameSamples
     public static readonly NodeId To = new(1);
     public const long Term = 7;
 
-    public static readonly Configuration Members = new(
-    [
+    public static readonly Configuration Members = new([
         new Member(N1, "n1", "h1:1", "http://c1"),
         new Member(N2, "n2", "h2:2", ""),
     ]);
 
     public static FrameDecoder Decoder => new(Cluster, To);
 
-    public static EntryBatch Batch(long firstIndex, long term, params string[] payloads)
-        => EntryBatch.Seal(new EntryId(firstIndex, term), 1234, EntryKind.Command,
-            [.. payloads.Select(text => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(text)))]);
+    public static EntryBatch Batch(long firstIndex, long term, params string[] payloads) =>
+        EntryBatch.Seal(
+            new EntryId(firstIndex, term),
+            1234,
+            EntryKind.Command,
+            [.. payloads.Select(text => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(text)))]
+        );
 
     public static IEnumerable<Message> Messages()
     {
@@ -49,14 +52,43 @@ internal static class FrameSamples
         yield return new InstallSnapshotResponse(From, To, Term, new EntryId(5, 6), 4096) { IsChecking = true };
         yield return new ClusterStatusRequest(From, To, Term, 42);
         yield return new ClusterStatusResponse(From, To, Term, 42, View: null);
-        yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), WantsResponse: true);
+        yield return new StateHashReport(
+            From,
+            To,
+            Term,
+            new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"),
+            WantsResponse: true
+        );
         yield return new RoundTripProbe(From, To, Term, 99);
         yield return new RoundTripResponse(From, To, Term, 99, new VoterHealthReport(true, 40, -1, 2, 10_000));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false,
-            new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, N2, 0x1122334455667788)));
+        yield return new AdminRequest(
+            From,
+            To,
+            Term,
+            43,
+            5000,
+            false,
+            new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, N2, 0x1122334455667788))
+        );
         yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new LearnerPromotion(N4)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberRemoval(N4, Force: true)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberUpdate(N4, null, "http://c5", 9)));
+        yield return new AdminRequest(
+            From,
+            To,
+            Term,
+            43,
+            5000,
+            false,
+            new MembershipAction(new MemberRemoval(N4, Force: true))
+        );
+        yield return new AdminRequest(
+            From,
+            To,
+            Term,
+            43,
+            5000,
+            false,
+            new MembershipAction(new MemberUpdate(N4, null, "http://c5", 9))
+        );
         yield return new AdminRequest(From, To, Term, 43, 5000, false, new TransferAction(NodeId.None));
         yield return new AdminRequest(From, To, Term, 43, 5000, true, new MembershipAction(new LearnerPromotion(N4)));
         yield return new AdminResponse(From, To, Term, 43, new AdminOutcome(AdminResult.NameOrAddressTaken, N2));
@@ -73,25 +105,54 @@ internal static class FrameSamples
         yield return Bytes(Chunk());
         yield return Bytes(Forward("x", "yz"));
         yield return Bytes(Results());
-        yield return Bytes(MessageEncoder.Encode(Cluster, new ForwardStatusRequest(From, To, Term, [1000, 1001]), out _));
+        yield return Bytes(
+            MessageEncoder.Encode(Cluster, new ForwardStatusRequest(From, To, Term, [1000, 1001]), out _)
+        );
         yield return Bytes(Results(FrameKind.ForwardQueryResponse));
-        yield return Bytes(MessageEncoder.Encode(Cluster, new LeaseRequest(From, To, Term, 44, [5, -1], Renews: true), out _));
-        yield return Bytes(MessageEncoder.Encode(Cluster, new LeaseResponse(From, To, Term, 44, [new(6, 1000), new(-1, 0)]), out _));
-        ClusterView view = new(true, From, Term, 9,
-            [new ClusterMemberView(Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7))]);
+        yield return Bytes(
+            MessageEncoder.Encode(Cluster, new LeaseRequest(From, To, Term, 44, [5, -1], Renews: true), out _)
+        );
+        yield return Bytes(
+            MessageEncoder.Encode(Cluster, new LeaseResponse(From, To, Term, 44, [new(6, 1000), new(-1, 0)]), out _)
+        );
+        ClusterView view = new(
+            true,
+            From,
+            Term,
+            9,
+            [
+                new ClusterMemberView(
+                    Members.Voters[0],
+                    IsVoter: true,
+                    IsCaughtUp: false,
+                    9,
+                    8,
+                    -1,
+                    new SnapshotTransfer(5, 7)
+                ),
+            ]
+        );
         yield return Bytes(MessageEncoder.Encode(Cluster, new ClusterStatusResponse(From, To, Term, 42, view), out _));
     }
 
     public static PeerFrame Chunk()
     {
-        byte[] metadata = SnapshotChunkCodec.EncodeMetadata(new SnapshotMetadata(new EntryId(5, 6), 1234, Members, 100));
-        return SnapshotChunkCodec.Encode(new FrameEnvelope(Cluster, From, To, Term), metadata, 10, 4, target => target.Fill(0xAB));
+        byte[] metadata = SnapshotChunkCodec.EncodeMetadata(
+            new SnapshotMetadata(new EntryId(5, 6), 1234, Members, 100)
+        );
+        return SnapshotChunkCodec.Encode(new FrameEnvelope(Cluster, From, To, Term), metadata, 10, 4, target =>
+            target.Fill(0xAB)
+        );
     }
 
     public static PeerFrame Forward(params string[] commands)
     {
         ForwardedCommand[] forwarded =
-            [.. commands.Select((command, i) => new ForwardedCommand(1000 + (ulong)i, TimeoutMs: 1000, Encoding.UTF8.GetBytes(command)))];
+        [
+            .. commands.Select(
+                (command, i) => new ForwardedCommand(1000 + (ulong)i, TimeoutMs: 1000, Encoding.UTF8.GetBytes(command))
+            ),
+        ];
         return ForwardCodec.Encode(new FrameEnvelope(Cluster, From, To, Term), forwarded);
     }
 

@@ -19,7 +19,8 @@ public sealed class ProtobufMessagesTests
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 64 << 10);
     }
 
-    // Each byte opens a group inside the previous one. A recursive reader would run out of stack, which kills the process.
+    // Each byte opens a group inside the previous one. A recursive reader would run out of stack, which kills the
+    // process.
     [Fact]
     public void TryParse_MillionNestedGroups_IsRefused()
     {

@@ -28,14 +28,20 @@ public sealed class CorruptionCheckerTests
         Assert.All(cluster.Nodes, node => Assert.Equal(1000, node.Replica.View!.RecordedHashes[^1].Index));
     }
 
-    // Defect: another build may have other defaults before the first command. Next to one, healthy nodes quarantined themselves.
+    // Defect: another build may have other defaults before the first command. Next to one, healthy nodes quarantined
+    // themselves.
     [Fact]
     public void EmptyState_HashedOtherwiseByAnotherBuild_QuarantinesNobody()
     {
         TestCluster cluster = new(3);
         TestNode node = cluster[1];
         (cluster[2].IsPaused, cluster[3].IsPaused) = (true, true);
-        EntryBatch noOp = EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 0, EntryKind.NoOp, [ReadOnlyMemory<byte>.Empty]);
+        EntryBatch noOp = EntryBatch.Seal(
+            new EntryId(1, 1),
+            clusterTimeMs: 0,
+            EntryKind.NoOp,
+            [ReadOnlyMemory<byte>.Empty]
+        );
         Receive(new AppendEntries(cluster[2].Id, node.Id, Term: 1, EntryId.Zero, [noOp], LeaderCommit: 1));
         cluster.RunUntil(() => node.Status.AppliedIndex == 1, "the no-op is applied");
 
@@ -48,7 +54,9 @@ public sealed class CorruptionCheckerTests
 
         void Receive(Message message)
         {
-            byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(TestCluster.ClusterId, message, out PeerChannel channel));
+            byte[] frame = FrameSamples.Bytes(
+                MessageEncoder.Encode(TestCluster.ClusterId, message, out PeerChannel channel)
+            );
             Assert.Null(node.Replica.Receive(message.From, channel, frame));
         }
     }
@@ -86,7 +94,10 @@ public sealed class CorruptionCheckerTests
 
         cluster.Commit(cluster.Leader, "b", "1");
         Assert.Equal(RefusalReason.Diverged, cluster.Await(waiting));
-        Assert.Equal(RefusalReason.Diverged, cluster.Await(wrong.Replica.WaitForRevisionAsync(1, cluster.NowMs + 5000)));
+        Assert.Equal(
+            RefusalReason.Diverged,
+            cluster.Await(wrong.Replica.WaitForRevisionAsync(1, cluster.NowMs + 5000))
+        );
         Assert.Null(cluster.Await(wrong.Replica.CaptureAsync()));
     }
 
@@ -119,6 +130,10 @@ public sealed class CorruptionCheckerTests
         cluster.Commit(wrong, "a", "1");
         Tampering.Corrupt(cluster, wrong);
 
-        cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Status.Divergence is { HasMajority: false }), "both stop", limitMs: 10_000);
+        cluster.RunUntil(
+            () => cluster.Nodes.TrueForAll(node => node.Status.Divergence is { HasMajority: false }),
+            "both stop",
+            limitMs: 10_000
+        );
     }
 }

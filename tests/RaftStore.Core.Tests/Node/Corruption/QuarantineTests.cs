@@ -7,7 +7,9 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Tests.Corruption;
 
-/// <summary>A quarantine never ends. Until it is replaced, the node helps the quorum as far as it can without taking a snapshot.</summary>
+/// <summary>
+/// A quarantine never ends. Until it is replaced, the node helps the quorum as far as it can without taking a snapshot.
+/// </summary>
 public sealed class QuarantineTests
 {
     private const int SnapshotLogBytes = 100_000;
@@ -87,7 +89,12 @@ public sealed class QuarantineTests
             cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes));
 
             // The limit grows with the snapshot, so keep the state small.
-            cluster.Await(cluster.Leader.Replica.WriteAsync(CompactCommand.Encode(cluster.Leader.Replica.View!.Revision), cluster.NowMs + 5000));
+            cluster.Await(
+                cluster.Leader.Replica.WriteAsync(
+                    CompactCommand.Encode(cluster.Leader.Replica.View!.Revision),
+                    cluster.NowMs + 5000
+                )
+            );
             cluster.Run(100);
             Assert.InRange(wrong.Log.LogBytes, 0, 4 * SnapshotLogBytes);
         }
@@ -95,7 +102,9 @@ public sealed class QuarantineTests
         Assert.NotEqual(0, wrong.Status.SnapshotIndex);
         Assert.Equal(0, wrong.Replica.Counters.SnapshotsTaken);
         Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
-        AdminOutcome transfer = cluster.Await(cluster.Leader.Replica.TransferLeadershipAsync(wrong.Id, cluster.NowMs + 5000));
+        AdminOutcome transfer = cluster.Await(
+            cluster.Leader.Replica.TransferLeadershipAsync(wrong.Id, cluster.NowMs + 5000)
+        );
         Assert.NotEqual(AdminResult.Done, transfer.Result);
         Assert.NotEqual(wrong, cluster.Leader);
     }
@@ -116,7 +125,9 @@ public sealed class QuarantineTests
                 cluster.Run(5000);
             }
 
-            cluster.Await(leader.Replica.WriteAsync(CompactCommand.Encode(leader.Replica.View!.Revision), cluster.NowMs + 5000));
+            cluster.Await(
+                leader.Replica.WriteAsync(CompactCommand.Encode(leader.Replica.View!.Revision), cluster.NowMs + 5000)
+            );
             cluster.Commit(leader, "small", "1");
             Assert.InRange(wrong.Log.LogBytes, 0, 4 * SnapshotLogBytes);
         }
@@ -125,16 +136,23 @@ public sealed class QuarantineTests
 
         NodeId id = leader.Status.Configuration.NextId;
         LearnerAddition addition = new($"n{id}", $"peer{id}:1", "", AutoPromote: true, dead.Id, Instance: id.Value);
-        Assert.Equal(AdminResult.Done, cluster.Await(leader.Replica.ChangeMembershipAsync(addition, cluster.NowMs + 5000)).Result);
+        Assert.Equal(
+            AdminResult.Done,
+            cluster.Await(leader.Replica.ChangeMembershipAsync(addition, cluster.NowMs + 5000)).Result
+        );
         TestNode successor = new(cluster, id) { JoinedWith = leader.Status.Configuration };
         cluster.Nodes.Add(successor);
         successor.Start();
-        cluster.RunUntil(() => leader.Status.Configuration is { IsJoint: false } members && members.IsVoter(id), "the successor has a vote");
+        cluster.RunUntil(
+            () => leader.Status.Configuration is { IsJoint: false } members && members.IsVoter(id),
+            "the successor has a vote"
+        );
         cluster.Run(1000);
         cluster.Commit(leader, "k", "again");
     }
 
-    // Defect: the others had committed without it until its log was at the limit. Then nothing could commit any more, not even a change of members.
+    // Defect: the others had committed without it until its log was at the limit. Then nothing could commit any more,
+    // not even a change of members.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -157,7 +175,8 @@ public sealed class QuarantineTests
         Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
     }
 
-    // Defect: the node had every entry that the leader had committed, so it refused the leader's snapshot, and the next entry as well.
+    // Defect: the node had every entry that the leader had committed, so it refused the leader's snapshot, and the next
+    // entry as well.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -165,7 +184,10 @@ public sealed class QuarantineTests
     {
         TestCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
         cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(1, 4 * SnapshotLogBytes));
-        cluster.RunUntil(() => wrong.Replica.Core.CommitIndex == cluster.Leader.Replica.Core.CommitIndex, "the node has no lag");
+        cluster.RunUntil(
+            () => wrong.Replica.Core.CommitIndex == cluster.Leader.Replica.Core.CommitIndex,
+            "the node has no lag"
+        );
         TestNode dead = losesLeader ? cluster.Leader : cluster.Followers.Single(node => node != wrong);
 
         dead.Kill();
@@ -183,7 +205,11 @@ public sealed class QuarantineTests
     private static TestCluster Started(out TestNode wrong, long keptBytes = 0)
     {
         TestCluster cluster = new(
-            3, options => NodeSnapshotTests.Small(options) with { SnapshotLogBytes = SnapshotLogBytes }, segmentBytes: 256 << 10, keptBytes: keptBytes);
+            3,
+            options => NodeSnapshotTests.Small(options) with { SnapshotLogBytes = SnapshotLogBytes },
+            segmentBytes: 256 << 10,
+            keptBytes: keptBytes
+        );
         cluster.RunUntilLeader();
         wrong = cluster.Followers[0];
         cluster.Commit(cluster.Leader, "a", "1");

@@ -2,7 +2,9 @@ using RaftStore.Node.Fairness;
 
 namespace RaftStore.Node.Tests.Fairness;
 
-/// <summary>The limit in front of a model of the cluster: one FIFO queue that all nodes share, and a network delay.</summary>
+/// <summary>
+/// The limit in front of a model of the cluster: one FIFO queue that all nodes share, and a network delay.
+/// </summary>
 public sealed class AdaptiveLimitTests : IDisposable
 {
     private const long Second = 1_000_000;
@@ -38,7 +40,8 @@ public sealed class AdaptiveLimitTests : IDisposable
         (_maxBacklogUs, _servedSeats) = (0, 0);
         _harness.RunFor(10 * Second);
 
-        // Without a limit, each node would add a backlog of two seconds. A latecomer's base latency includes up to 25 ms for the minimum seats of all nodes.
+        // Without a limit, each node would add a backlog of two seconds. A latecomer's base latency includes up to 25
+        // ms for the minimum seats of all nodes.
         Assert.InRange(_maxBacklogUs, 0, 2 * (delayUs + 40_000));
         Assert.InRange(_servedSeats * UsPerSeat, 8 * Second, 11 * Second);
     }
@@ -49,7 +52,10 @@ public sealed class AdaptiveLimitTests : IDisposable
         _delayUs = 100_000;
         for (int i = 0; i < 20_000; i++)
         {
-            Send(new QueuedRequest(_harness.Level, new RequestFlowId("client", 1), cost: 1) { MaxWaitMs = 3750 }, () => { });
+            Send(
+                new QueuedRequest(_harness.Level, new RequestFlowId("client", 1), cost: 1) { MaxWaitMs = 3750 },
+                () => { }
+            );
         }
 
         _harness.RunFor(1_200_000);
@@ -109,15 +115,15 @@ public sealed class AdaptiveLimitTests : IDisposable
     }
 
     private void Send(QueuedRequest request, Action done) => LevelHarness.Send(request, seats =>
-    {
-        _maxBacklogUs = Math.Max(_maxBacklogUs, _busyUntilUs - _harness.NowUs);
-        _busyUntilUs = Math.Max(_busyUntilUs, _harness.NowUs) + (request.Cost * UsPerSeat);
-        _harness.After(_busyUntilUs - _harness.NowUs + _delayUs, () =>
         {
-            _servedSeats += request.Cost;
-            _applyTimeUs += request.Cost * UsPerSeat;
-            seats.Release(isSample: true);
-            done();
+            _maxBacklogUs = Math.Max(_maxBacklogUs, _busyUntilUs - _harness.NowUs);
+            _busyUntilUs = Math.Max(_busyUntilUs, _harness.NowUs) + (request.Cost * UsPerSeat);
+            _harness.After(_busyUntilUs - _harness.NowUs + _delayUs, () =>
+            {
+                _servedSeats += request.Cost;
+                _applyTimeUs += request.Cost * UsPerSeat;
+                seats.Release(isSample: true);
+                done();
+            });
         });
-    });
 }

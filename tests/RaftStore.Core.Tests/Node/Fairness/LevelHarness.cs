@@ -21,7 +21,11 @@ internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
     public void Dispose() => Level.Dispose();
 
     /// <summary>Creates the level of another node.</summary>
-    public PriorityLevel AddLevel(AdaptiveLimit limit, int maxWaiting = 100_000, long maxWaitingBytes = long.MaxValue) =>
+    public PriorityLevel AddLevel(
+        AdaptiveLimit limit,
+        int maxWaiting = 100_000,
+        long maxWaitingBytes = long.MaxValue
+    ) =>
         new("test", limit, Supervisors.Strict(this))
         {
             MaxWaiting = maxWaiting,
@@ -56,6 +60,12 @@ internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
             return;
         }
 
-        request.OnCompleted(() => (request.GetResult() ? () => admitted(request.Seats) : rejected ?? (() => Assert.Fail("A request was rejected.")))());
+        request.OnCompleted(() =>
+            (
+                request.GetResult()
+                    ? () => admitted(request.Seats)
+                    : rejected ?? (() => Assert.Fail("A request was rejected."))
+            )()
+        );
     }
 }

@@ -30,7 +30,10 @@ public sealed class PriorityLevelTests
         Dictionary<string, long> served = new() { ["greedy"] = 0, ["modest"] = 0 };
         for (int i = 0; i < 310; i++)
         {
-            Loop(i < 300 ? new RequestFlowId("greedy", i % greedyConnections) : new RequestFlowId("modest", 1000), i < 300 ? greedyCost : modestCost);
+            Loop(
+                i < 300 ? new RequestFlowId("greedy", i % greedyConnections) : new RequestFlowId("modest", 1000),
+                i < 300 ? greedyCost : modestCost
+            );
         }
 
         harness.RunFor(greedyCost * 4000L);
@@ -39,12 +42,13 @@ public sealed class PriorityLevelTests
 
         Assert.InRange((double)served["modest"] / served["greedy"], 0.75, 1.33);
 
-        void Loop(RequestFlowId flow, int cost) => LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost), seats => harness.After(cost, () =>
-        {
-            served[flow.Client] += cost;
-            seats.Release(isSample: false);
-            Loop(flow, cost);
-        }));
+        void Loop(RequestFlowId flow, int cost) =>
+            LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost), seats => harness.After(cost, () =>
+                {
+                    served[flow.Client] += cost;
+                    seats.Release(isSample: false);
+                    Loop(flow, cost);
+                }));
     }
 
     [Theory]
@@ -61,22 +65,27 @@ public sealed class PriorityLevelTests
         for (int connection = 1000; connection < 1100; connection++)
         {
             bool isServed = false;
-            LevelHarness.Send(new QueuedRequest(harness.Level, new RequestFlowId("shared", connection), cost: 1), seats =>
-            {
-                isServed = true;
-                seats.Release(isSample: false);
-            });
+            LevelHarness.Send(
+                new QueuedRequest(harness.Level, new RequestFlowId("shared", connection), cost: 1),
+                seats =>
+                {
+                    isServed = true;
+                    seats.Release(isSample: false);
+                }
+            );
 
-            // While the flood's queues fill, its weights are still low. Afterwards, a small request waits for the running request and at most one more.
+            // While the flood's queues fill, its weights are still low. Afterwards, a small request waits for the
+            // running request and at most one more.
             harness.RunFor(connection == 1000 ? Second : 2000);
             Assert.True(isServed, $"connection {connection} still waits");
         }
 
-        void Loop(RequestFlowId flow) => LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost: 100), seats => harness.After(1000, () =>
-        {
-            seats.Release(isSample: false);
-            Loop(flow);
-        }));
+        void Loop(RequestFlowId flow) =>
+            LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost: 100), seats => harness.After(1000, () =>
+                {
+                    seats.Release(isSample: false);
+                    Loop(flow);
+                }));
     }
 
     [Fact]
@@ -91,7 +100,10 @@ public sealed class PriorityLevelTests
 
         for (int i = 1; i <= 11; i++)
         {
-            LevelHarness.Send(new QueuedRequest(harness.Level, new RequestFlowId($"modest {i}", i), cost: 1), running.Add);
+            LevelHarness.Send(
+                new QueuedRequest(harness.Level, new RequestFlowId($"modest {i}", i), cost: 1),
+                running.Add
+            );
         }
 
         harness.RunFor(1);
@@ -116,13 +128,16 @@ public sealed class PriorityLevelTests
 
         Assert.InRange((double)servedUs[0] / servedUs[1], 0.8, 1.25);
 
-        void Loop(int client, long durationUs) => LevelHarness.Send(new QueuedRequest(harness.Level, new RequestFlowId($"{client}", client), cost: 1), seats =>
-            harness.After(durationUs, () =>
-            {
-                servedUs[client] += durationUs;
-                seats.Release(isSample: false, extraCost: durationUs - 1);
-                Loop(client, durationUs);
-            }));
+        void Loop(int client, long durationUs) =>
+            LevelHarness.Send(
+                new QueuedRequest(harness.Level, new RequestFlowId($"{client}", client), cost: 1),
+                seats => harness.After(durationUs, () =>
+                    {
+                        servedUs[client] += durationUs;
+                        seats.Release(isSample: false, extraCost: durationUs - 1);
+                        Loop(client, durationUs);
+                    })
+            );
     }
 
     [Fact]
@@ -148,13 +163,16 @@ public sealed class PriorityLevelTests
         // A few connections share their first queue with a scan.
         Assert.InRange(served, 90, 100);
 
-        QueuedRequest Slice(int connection) => new(harness.Level, new("shared", connection), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(50) };
+        QueuedRequest Slice(int connection) =>
+            new(harness.Level, new("shared", connection), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(50) };
 
-        void Scan(int connection) => Slice(connection).OnCompleted(() =>
-        {
-            harness.Spend(SliceUs);
-            Scan(connection);
-        });
+        void Scan(int connection) =>
+            Slice(connection)
+                .OnCompleted(() =>
+                {
+                    harness.Spend(SliceUs);
+                    Scan(connection);
+                });
     }
 
     [Fact]
@@ -165,7 +183,11 @@ public sealed class PriorityLevelTests
         for (int i = 0; i < 106; i++)
         {
             RequestFlowId flow = new(i <= 100 ? "greedy" : "modest", i <= 100 ? i : 1000);
-            LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost: 1) { MaxWaitMs = 1000 }, _ => { }, () => rejected.Add(flow.Client));
+            LevelHarness.Send(
+                new QueuedRequest(harness.Level, flow, cost: 1) { MaxWaitMs = 1000 },
+                _ => { },
+                () => rejected.Add(flow.Client)
+            );
         }
 
         harness.RunFor(1);
@@ -195,8 +217,10 @@ public sealed class PriorityLevelTests
         List<long> usedInTurn = [];
         for (int i = 0; i < 3; i++)
         {
-            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(1) }
-                .OnCompleted(() => usedInTurn.Add(harness.Level.Load.UsedSeats));
+            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1)
+            {
+                TimePerCost = TimeSpan.FromMicroseconds(1),
+            }.OnCompleted(() => usedInTurn.Add(harness.Level.Load.UsedSeats));
         }
 
         harness.RunFor(1);
@@ -219,7 +243,10 @@ public sealed class PriorityLevelTests
         harness.RunFor(writeUs - 1);
         for (int i = 0; i < 10; i++)
         {
-            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(1) }.OnCompleted(() =>
+            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1)
+            {
+                TimePerCost = TimeSpan.FromMicroseconds(1),
+            }.OnCompleted(() =>
             {
                 turns++;
                 harness.Spend(5000);
@@ -231,8 +258,10 @@ public sealed class PriorityLevelTests
         harness.RunFor(Second);
         Assert.Equal((10, 0), (turns, harness.Level.Load.UsedSeats));
 
-        void Write(long durationUs) => LevelHarness.Send(
-            new QueuedRequest(writes, new RequestFlowId("other", 1), cost: 1), seats => harness.After(durationUs, () => seats.Release(isSample: true)));
+        void Write(long durationUs) =>
+            LevelHarness.Send(new QueuedRequest(writes, new RequestFlowId("other", 1), cost: 1), seats =>
+                harness.After(durationUs, () => seats.Release(isSample: true))
+            );
     }
 
     [Fact]
@@ -255,7 +284,11 @@ public sealed class PriorityLevelTests
     private static IEnumerable<QueueRejection> RunRandomLoad(int seed)
     {
         Random random = new(seed);
-        (int limit, int maxWaiting, int maxBytes) = (random.Next(1, 50), random.Next(1, 200), random.Next(1000, 100_000));
+        (int limit, int maxWaiting, int maxBytes) = (
+            random.Next(1, 50),
+            random.Next(1, 200),
+            random.Next(1000, 100_000)
+        );
         using LevelHarness harness = new(AdaptiveLimit.Fixed(limit), maxWaiting, maxBytes);
         (Dictionary<QueuedRequest, int> ends, HashSet<QueuedRequest> admitted) = ([], []);
         for (int i = 0; i < 300; i++)
@@ -266,13 +299,20 @@ public sealed class PriorityLevelTests
         harness.RunFor(10 * Second);
         Assert.True(ends.Values.All(count => count == 1), $"seed {seed}: a request ended twice, or never");
         Assert.DoesNotContain(admitted, request => request.Rejection != QueueRejection.None);
-        Assert.Equal((0, 0, ends.Count - admitted.Count), (harness.Level.Load.UsedSeats, harness.Level.Load.Waiting, harness.Level.Load.Rejected));
+        Assert.Equal(
+            (0, 0, ends.Count - admitted.Count),
+            (harness.Level.Load.UsedSeats, harness.Level.Load.Waiting, harness.Level.Load.Rejected)
+        );
         Assert.Empty(harness.Level.WaitingClients());
         return ends.Keys.Select(request => request.Rejection);
 
         void Arrive()
         {
-            QueuedRequest request = new(harness.Level, new RequestFlowId($"{random.Next(3)}", random.Next(20)), random.Next(1, 20))
+            QueuedRequest request = new(
+                harness.Level,
+                new RequestFlowId($"{random.Next(3)}", random.Next(20)),
+                random.Next(1, 20)
+            )
             {
                 Bytes = random.Next(1000),
                 MaxWaitMs = random.Next(1, 300),
@@ -280,13 +320,22 @@ public sealed class PriorityLevelTests
             (ends[request], long arrivedUs) = (0, harness.NowUs);
             LevelHarness.Send(request, seats => Run(request, seats, arrivedUs), () => ends[request]++);
             PriorityLevelStats load = harness.Level.Load;
-            Assert.True(load.Waiting <= maxWaiting && load.UsedSeats < limit + (limit / 8) + 20, $"seed {seed}: a bound is exceeded: {load}");
-            Assert.True(load.Waiting == 0 || load.UsedSeats >= limit, $"seed {seed}: a request waits although a seat is free");
+            Assert.True(
+                load.Waiting <= maxWaiting && load.UsedSeats < limit + (limit / 8) + 20,
+                $"seed {seed}: a bound is exceeded: {load}"
+            );
+            Assert.True(
+                load.Waiting == 0 || load.UsedSeats >= limit,
+                $"seed {seed}: a request waits although a seat is free"
+            );
         }
 
         void Run(QueuedRequest request, ConcurrencyPermit seats, long arrivedUs)
         {
-            Assert.True(harness.NowUs - arrivedUs < request.MaxWaitMs * 1000, $"seed {seed}: a request started after its maximum wait");
+            Assert.True(
+                harness.NowUs - arrivedUs < request.MaxWaitMs * 1000,
+                $"seed {seed}: a request started after its maximum wait"
+            );
             ends[request]++;
             admitted.Add(request);
             harness.After(random.Next(10_000), () => seats.Release(isSample: true, extraCost: random.Next(50)));

@@ -13,25 +13,33 @@ public sealed class FrameFuzzTests
     public void Frames_AnyBytes_AreDecodedOrRefused()
     {
         FrameDecoder decoder = FrameSamples.Decoder;
-        Fuzzer.Of(
-            11,
-            FrameSamples.Frames(),
-            bytes =>
-            {
-                PeerChannel channel = bytes.Length > 12 && FrameKinds.ChannelOf((FrameKind)bytes[12]) is { } home ? home : PeerChannel.Control;
-                return decoder.TryDecode(FrameSamples.From, channel, bytes, out Message? message) ?? "decoded " + message!.GetType().Name;
-            },
-            Reseal).Run(minPaths: 20);
+        Fuzzer
+            .Of(
+                11,
+                FrameSamples.Frames(),
+                bytes =>
+                {
+                    PeerChannel channel =
+                        bytes.Length > 12 && FrameKinds.ChannelOf((FrameKind)bytes[12]) is { } home
+                            ? home
+                            : PeerChannel.Control;
+                    return decoder.TryDecode(FrameSamples.From, channel, bytes, out Message? message)
+                        ?? "decoded " + message!.GetType().Name;
+                },
+                Reseal
+            )
+            .Run(minPaths: 20);
     }
 
     [Fact]
     public void BootstrapMessages_AnyBytes_AreDecodedOrRefused()
     {
         BootstrapProtocol protocol = new("n1", FrameSamples.Members, null, () => 7);
-        Fuzzer.Of(
-            12,
-            [BootstrapCodec.Encode(protocol.StatusFor("n2"))],
-            bytes => BootstrapCodec.TryDecode(bytes, out string? error) is null ? error! : "decoded").Run(minPaths: 3);
+        Fuzzer
+            .Of(12, [BootstrapCodec.Encode(protocol.StatusFor("n2"))], bytes =>
+                BootstrapCodec.TryDecode(bytes, out string? error) is null ? error! : "decoded"
+            )
+            .Run(minPaths: 3);
     }
 
     private static byte[] Reseal(byte[] frame)

@@ -7,9 +7,10 @@ namespace RaftStore.Node.Tests.Handshakes;
 
 public sealed class HandshakeRulesTests
 {
-    private static readonly Configuration Members = new(
-    [
-        new Member(N1, "n1", "a:1", ""), new Member(N2, "n2", "b:1", ""), new Member(N3, "n3", "c:1", ""),
+    private static readonly Configuration Members = new([
+        new Member(N1, "n1", "a:1", ""),
+        new Member(N2, "n2", "b:1", ""),
+        new Member(N3, "n3", "c:1", ""),
     ]);
 
     private static readonly PeerIdentity One = new(new ClusterId(77), N1, "n1", "http://one", "a:1");
@@ -41,27 +42,31 @@ public sealed class HandshakeRulesTests
         Assert.Equal(HandshakeRefusal.None, HandshakeRules.Respond(request, Two, outdated).Refusal);
     }
 
-    public static TheoryData<string, string> Misfits => new()
-    {
-        { nameof(HandshakeRefusal.Cluster), "cluster" },
-        { nameof(HandshakeRefusal.Target), "target id" },
-        { nameof(HandshakeRefusal.Target), "target name" },
-        { nameof(HandshakeRefusal.Sender), "sender id" },
-        { nameof(HandshakeRefusal.Sender), "sender name" },
-        { nameof(HandshakeRefusal.Sender), "sender is receiver" },
-        { nameof(HandshakeRefusal.Version), "newer version" },
-        { nameof(HandshakeRefusal.Version), "older version" },
-        { nameof(HandshakeRefusal.Malformed), "no name" },
-        { nameof(HandshakeRefusal.Malformed), "long name" },
-        { nameof(HandshakeRefusal.Malformed), "versions crossed" },
-        { nameof(HandshakeRefusal.Malformed), "channel" },
-    };
+    public static TheoryData<string, string> Misfits =>
+        new()
+        {
+            { nameof(HandshakeRefusal.Cluster), "cluster" },
+            { nameof(HandshakeRefusal.Target), "target id" },
+            { nameof(HandshakeRefusal.Target), "target name" },
+            { nameof(HandshakeRefusal.Sender), "sender id" },
+            { nameof(HandshakeRefusal.Sender), "sender name" },
+            { nameof(HandshakeRefusal.Sender), "sender is receiver" },
+            { nameof(HandshakeRefusal.Version), "newer version" },
+            { nameof(HandshakeRefusal.Version), "older version" },
+            { nameof(HandshakeRefusal.Malformed), "no name" },
+            { nameof(HandshakeRefusal.Malformed), "long name" },
+            { nameof(HandshakeRefusal.Malformed), "versions crossed" },
+            { nameof(HandshakeRefusal.Malformed), "channel" },
+        };
 
     [Theory]
     [MemberData(nameof(Misfits))]
     public void Request_Wrong_IsRefusedWithReason(string refusal, string misfit)
     {
-        HandshakeRequest request = Spoil(HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Bulk), misfit);
+        HandshakeRequest request = Spoil(
+            HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Bulk),
+            misfit
+        );
 
         HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
 
@@ -72,12 +77,16 @@ public sealed class HandshakeRulesTests
         Assert.Contains(response.Reason, e.Message);
     }
 
-    // It may have been added by entries that this node does not have yet. A sender that knows the cluster's id and this node's id is probably a member.
+    // It may have been added by entries that this node does not have yet. A sender that knows the cluster's id and this
+    // node's id is probably a member.
     [Fact]
     public void Request_OfANewMemberNotKnownYet_IsAccepted()
     {
-        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), N4, "n4", "", "d:1"),
-            Members.Find(N2)!, PeerChannel.Control);
+        HandshakeRequest request = HandshakeRules.CreateRequest(
+            new PeerIdentity(new ClusterId(77), N4, "n4", "", "d:1"),
+            Members.Find(N2)!,
+            PeerChannel.Control
+        );
 
         HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, Members), request);
         Assert.Equal("d:1", request.PeerAddress);
@@ -87,8 +96,11 @@ public sealed class HandshakeRulesTests
     public void Request_OfARemovedMember_IsRefusedAsRemoved()
     {
         Configuration without = new([.. Members.Voters.Take(2)], [], [], N4);
-        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), N3, "n3", "", "c:1"),
-            Members.Find(N2)!, PeerChannel.Control);
+        HandshakeRequest request = HandshakeRules.CreateRequest(
+            new PeerIdentity(new ClusterId(77), N3, "n3", "", "c:1"),
+            Members.Find(N2)!,
+            PeerChannel.Control
+        );
 
         Assert.Equal(HandshakeRefusal.Removed, HandshakeRules.Respond(request, Two, without).Refusal);
     }
@@ -98,7 +110,12 @@ public sealed class HandshakeRulesTests
     {
         HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Bulk);
 
-        Assert.Equal(HandshakeRefusal.Forming, HandshakeRules.Respond(request, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null).Refusal);
+        Assert.Equal(
+            HandshakeRefusal.Forming,
+            HandshakeRules
+                .Respond(request, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null)
+                .Refusal
+        );
     }
 
     [Fact]
@@ -146,20 +163,29 @@ public sealed class HandshakeRulesTests
         Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(other, request));
     }
 
-    private static HandshakeRequest Spoil(HandshakeRequest request, string misfit) => misfit switch
-    {
-        "cluster" => request with { ClusterId = request.ClusterId + 1 },
-        "target id" => request with { TargetId = 3 },
-        "target name" => request with { TargetName = "n3" },
-        "sender id" => request with { SenderId = 0 },
-        "sender name" => request with { SenderName = "n9" },
-        "sender is receiver" => request with { SenderId = 2, SenderName = "n2" },
-        "newer version" => request with { MinVersion = HandshakeRules.MaxVersion + 1, MaxVersion = HandshakeRules.MaxVersion + 1 },
-        "older version" => request with { MinVersion = HandshakeRules.MinVersion - 1, MaxVersion = HandshakeRules.MinVersion - 1 },
-        "no name" => request with { SenderName = "" },
-        "long name" => request with { SenderName = new string('n', 65) },
-        "versions crossed" => request with { MinVersion = request.MaxVersion + 1 },
-        "channel" => request with { Channel = (HandshakeChannel)42 },
-        _ => throw new ArgumentOutOfRangeException(nameof(misfit), misfit, "An unknown misfit."),
-    };
+    private static HandshakeRequest Spoil(HandshakeRequest request, string misfit) =>
+        misfit switch
+        {
+            "cluster" => request with { ClusterId = request.ClusterId + 1 },
+            "target id" => request with { TargetId = 3 },
+            "target name" => request with { TargetName = "n3" },
+            "sender id" => request with { SenderId = 0 },
+            "sender name" => request with { SenderName = "n9" },
+            "sender is receiver" => request with { SenderId = 2, SenderName = "n2" },
+            "newer version" => request with
+            {
+                MinVersion = HandshakeRules.MaxVersion + 1,
+                MaxVersion = HandshakeRules.MaxVersion + 1,
+            },
+            "older version" => request with
+            {
+                MinVersion = HandshakeRules.MinVersion - 1,
+                MaxVersion = HandshakeRules.MinVersion - 1,
+            },
+            "no name" => request with { SenderName = "" },
+            "long name" => request with { SenderName = new string('n', 65) },
+            "versions crossed" => request with { MinVersion = request.MaxVersion + 1 },
+            "channel" => request with { Channel = (HandshakeChannel)42 },
+            _ => throw new ArgumentOutOfRangeException(nameof(misfit), misfit, "An unknown misfit."),
+        };
 }

@@ -12,7 +12,11 @@ internal static class Fullness
         }
 
         WriteOutcome outcome = default;
-        for (int i = 0; i < 400 && outcome.Reason is RefusalReason.None or RefusalReason.NoLeader or RefusalReason.Overloaded; i++)
+        for (
+            int i = 0;
+            i < 400 && outcome.Reason is RefusalReason.None or RefusalReason.NoLeader or RefusalReason.Overloaded;
+            i++
+        )
         {
             // Until the others have reported full disks too, the leader tries to transfer leadership.
             cluster.Run(outcome.Reason == RefusalReason.None ? 0 : 50);

@@ -31,12 +31,16 @@ internal static class Tampering
     public static void FlipBit(TestNode node)
     {
         using KvReader reader = node.Replica.OpenReader()!;
-        reader.Read(new RangeQuery(KeyRange.From(default)) { Limit = 1 }).Visit((in KvItemSpan item) =>
-        {
-            // The last byte is part of the value also if that is compressed.
-            MemoryMarshal.GetReference(StoredBytes(ref Unsafe.AsRef(in item))[^1..]) ^= 0x20;
-            return true;
-        });
+        reader
+            .Read(new RangeQuery(KeyRange.From(default)) { Limit = 1 })
+            .Visit(
+                (in KvItemSpan item) =>
+                {
+                    // The last byte is part of the value also if that is compressed.
+                    MemoryMarshal.GetReference(StoredBytes(ref Unsafe.AsRef(in item))[^1..]) ^= 0x20;
+                    return true;
+                }
+            );
     }
 
     /// <summary>Flips a bit in the last value of a snapshot file, and corrects the file's checksums.</summary>

@@ -6,8 +6,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;
 
-/// <summary>Several nodes in one process, with disks in memory and a network that delivers frames at once and in order, unless they are cut off or
-/// dropped. One thread runs all nodes, and time passes only when a test says so.</summary>
+/// <summary>
+/// Several nodes in one process, with disks in memory and a network that delivers frames at once and in order, unless
+/// they are cut off or dropped. One thread runs all nodes, and time passes only when a test says so.
+/// </summary>
 internal sealed class TestCluster
 {
     public const int WriteTimeoutMs = 5000;
@@ -17,13 +19,25 @@ internal sealed class TestCluster
     private readonly Queue<(NodeId From, NodeId To, PeerChannel Channel, byte[] Frame)> _wire = new();
     private readonly HashSet<(NodeId From, NodeId To)> _cuts = [];
 
-    /// <param name="usPerStep">How long every node takes for each version that its state machine writes or drops, in microseconds.</param>
+    /// <param name="usPerStep">
+    /// How long every node takes for each version that its state machine writes or drops, in microseconds.
+    /// </param>
     /// <param name="keptBytes">Maximum bytes that a leader's log keeps for followers.</param>
-    public TestCluster(int count, Func<NodeOptions, NodeOptions>? adjust = null, int segmentBytes = 1 << 20, int usPerStep = 0, long keptBytes = 0)
+    public TestCluster(
+        int count,
+        Func<NodeOptions, NodeOptions>? adjust = null,
+        int segmentBytes = 1 << 20,
+        int usPerStep = 0,
+        long keptBytes = 0
+    )
     {
         Adjust = adjust ?? (options => options);
         Wal = new WalOptions { SegmentBytes = segmentBytes, MaxRetainedBytes = keptBytes };
-        InitialMembers = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", $"http://client{i}")));
+        InitialMembers = new Configuration(
+            Enumerable
+                .Range(1, count)
+                .Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", $"http://client{i}"))
+        );
         Nodes = [.. InitialMembers.VoterIds.Select(id => new TestNode(this, id) { UsPerStep = usPerStep })];
         foreach (TestNode node in Nodes)
         {
@@ -47,25 +61,31 @@ internal sealed class TestCluster
     /// <summary>The acknowledged leader in the highest term.</summary>
     public TestNode Leader => LeaderOrNull ?? throw new InvalidOperationException("Nobody leads.");
 
-    public TestNode? LeaderOrNull
-        => Nodes.Where(node => node.IsUp && node.Status.Leader == node.Id && node.Status.Role == RaftRole.Leader).MaxBy(node => node.Status.Term);
+    public TestNode? LeaderOrNull =>
+        Nodes
+            .Where(node => node.IsUp && node.Status.Leader == node.Id && node.Status.Role == RaftRole.Leader)
+            .MaxBy(node => node.Status.Term);
 
     public IReadOnlyList<TestNode> Followers => [.. Nodes.Where(node => node != Leader)];
 
     public TestNode this[uint id] => Nodes.Single(node => node.Id.Value == id);
 
-    public NodeOptions OptionsFor(NodeId id, uint start) => Adjust(new NodeOptions
-    {
-        Cluster = ClusterId,
-        Raft = new RaftOptions { Id = id, Seed = (id.Value * 1000) + start },
-        LogReserveBytes = 64 << 10,
-    });
+    public NodeOptions OptionsFor(NodeId id, uint start) =>
+        Adjust(
+            new NodeOptions
+            {
+                Cluster = ClusterId,
+                Raft = new RaftOptions { Id = id, Seed = (id.Value * 1000) + start },
+                LogReserveBytes = 64 << 10,
+            }
+        );
 
-    public static byte[] Put(string key, string value) => PutCommand.Encode(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
+    public static byte[] Put(string key, string value) =>
+        PutCommand.Encode(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
 
     /// <summary>Starts a write with the usual timeout.</summary>
-    public ValueTask<WriteOutcome> Write(TestNode node, string key, string value, int timeoutMs = WriteTimeoutMs)
-        => node.Replica.WriteAsync(Put(key, value), NowMs + timeoutMs);
+    public ValueTask<WriteOutcome> Write(TestNode node, string key, string value, int timeoutMs = WriteTimeoutMs) =>
+        node.Replica.WriteAsync(Put(key, value), NowMs + timeoutMs);
 
     /// <summary>Writes a key, and runs the cluster until the write is applied.</summary>
     public void Commit(TestNode node, string key, string value, int timeoutMs = WriteTimeoutMs) =>
@@ -74,11 +94,14 @@ internal sealed class TestCluster
     /// <summary>Begins a linearizable read.</summary>
     public ValueTask<RefusalReason> Read(TestNode node) => node.Replica.ConfirmReadAsync(NowMs + WriteTimeoutMs);
 
-    public void RunUntilCaughtUp(TestNode node) => RunUntil(() => node.Status.AppliedIndex == Leader.Status.AppliedIndex, $"node {node.Id} has caught up");
+    public void RunUntilCaughtUp(TestNode node) =>
+        RunUntil(() => node.Status.AppliedIndex == Leader.Status.AppliedIndex, $"node {node.Id} has caught up");
 
-    public void RunUntilReplaced(TestNode leader) => RunUntil(() => LeaderOrNull is { } next && next != leader, "another leader");
+    public void RunUntilReplaced(TestNode leader) =>
+        RunUntil(() => LeaderOrNull is { } next && next != leader, "another leader");
 
-    public void AssertHasLeadersState(TestNode node) => Assert.Equal(Leader.Replica.View!.Hash, node.Replica.View!.Hash);
+    public void AssertHasLeadersState(TestNode node) =>
+        Assert.Equal(Leader.Replica.View!.Hash, node.Replica.View!.Hash);
 
     public bool Send(NodeId from, NodeId to, PeerChannel channel, PeerFrame frame)
     {
@@ -128,7 +151,10 @@ internal sealed class TestCluster
     /// <summary>Tells everybody that the connections to that node are gone, with everything on them.</summary>
     public void ConnectionsLost(NodeId id)
     {
-        List<(NodeId From, NodeId To, PeerChannel Channel, byte[] Frame)> kept = [.. _wire.Where(item => item.From != id && item.To != id)];
+        List<(NodeId From, NodeId To, PeerChannel Channel, byte[] Frame)> kept =
+        [
+            .. _wire.Where(item => item.From != id && item.To != id),
+        ];
         _wire.Clear();
         kept.ForEach(_wire.Enqueue);
         foreach (TestNode other in Nodes.Where(other => other.Id != id))
@@ -138,7 +164,8 @@ internal sealed class TestCluster
     }
 
     /// <summary>Delivers an earlier frame again.</summary>
-    public void Replay(NodeId from, NodeId to, PeerChannel channel, byte[] frame) => _wire.Enqueue((from, to, channel, [.. frame]));
+    public void Replay(NodeId from, NodeId to, PeerChannel channel, byte[] frame) =>
+        _wire.Enqueue((from, to, channel, [.. frame]));
 
     /// <summary>Does everything that is possible without time passing.</summary>
     public void Settle()
@@ -197,7 +224,7 @@ internal sealed class TestCluster
     /// <summary>Lets time pass in ticks, and settles after each.</summary>
     public void Run(int milliseconds)
     {
-        for (long end = NowMs + milliseconds; NowMs < end;)
+        for (long end = NowMs + milliseconds; NowMs < end; )
         {
             NowMs += 10;
             Settle();
@@ -234,7 +261,13 @@ internal sealed class TestCluster
 
     public TestNode RunUntilLeader()
     {
-        RunUntil(() => Nodes.Exists(node => node.IsUp && !node.IsPaused && node.Status.Role == RaftRole.Leader && node.Status.Leader == node.Id), "a leader");
+        RunUntil(
+            () =>
+                Nodes.Exists(node =>
+                    node.IsUp && !node.IsPaused && node.Status.Role == RaftRole.Leader && node.Status.Leader == node.Id
+                ),
+            "a leader"
+        );
         Run(200);
         return Leader;
     }

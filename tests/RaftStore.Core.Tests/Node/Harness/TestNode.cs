@@ -40,10 +40,14 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
     /// <summary>While true, its event loop does nothing.</summary>
     public bool IsPaused { get; set; }
 
-    /// <summary>How long its event loop takes for each version that its state machine writes or drops, in microseconds.</summary>
+    /// <summary>
+    /// How long its event loop takes for each version that its state machine writes or drops, in microseconds.
+    /// </summary>
     public int UsPerStep { get; set; }
 
-    /// <summary>Above 0, the event loop runs only for input, when it is due, or after this long. With 0, it runs at every step.</summary>
+    /// <summary>
+    /// Above 0, the event loop runs only for input, when it is due, or after this long. With 0, it runs at every step.
+    /// </summary>
     public int MaxSleepMs { get; set; }
 
     public int Iterations { get; private set; }
@@ -58,7 +62,9 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
     public string? Get(string key)
     {
         KvView view = Replica.View!;
-        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item) ? Encoding.UTF8.GetString(item.Value.Span) : null;
+        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item)
+            ? Encoding.UTF8.GetString(item.Value.Span)
+            : null;
     }
 
     /// <summary>Starts it from what its disk holds.</summary>
@@ -72,11 +78,21 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
         {
             Configuration members = JoinedWith ?? cluster.InitialMembers;
             directory.WriteIdentity(
-                new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, members) { Instance = members.Find(Id)?.Instance ?? 0 });
+                new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, members)
+                {
+                    Instance = members.Find(Id)?.Instance ?? 0,
+                }
+            );
         }
 
-        RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, directory.Identity!, cluster.Wal, cluster.NowMs, () => (cluster.NowMs * 1000)
-            + ((Replica.Store?.Steps ?? 0) * UsPerStep));
+        RecoveredNode recovered = NodeRecovery.Recover(
+            Disk,
+            directory,
+            directory.Identity!,
+            cluster.Wal,
+            cluster.NowMs,
+            () => (cluster.NowMs * 1000) + ((Replica.Store?.Steps ?? 0) * UsPerStep)
+        );
         _log = recovered.Log;
         Log = recovered.Start.Log;
         Replica = new Replica(cluster.OptionsFor(Id, _starts), recovered.Start, this);

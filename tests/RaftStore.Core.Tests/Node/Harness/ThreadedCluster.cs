@@ -8,7 +8,9 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Harness;
 
-/// <summary>Nodes with their own threads, as in production, but with disks in memory and direct calls as a network.</summary>
+/// <summary>
+/// Nodes with their own threads, as in production, but with disks in memory and direct calls as a network.
+/// </summary>
 internal sealed class ThreadedCluster : IDisposable
 {
     private readonly Configuration _initialMembers;
@@ -16,7 +18,9 @@ internal sealed class ThreadedCluster : IDisposable
 
     public ThreadedCluster(int count)
     {
-        _initialMembers = new Configuration(Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", "")));
+        _initialMembers = new Configuration(
+            Enumerable.Range(1, count).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", ""))
+        );
         _machines = [.. _initialMembers.VoterIds.Select(id => new Machine(this, id))];
     }
 
@@ -27,13 +31,20 @@ internal sealed class ThreadedCluster : IDisposable
     {
         while (true)
         {
-            if (Array.Find(_machines, machine => machine.Runtime is not null && machine.Replica.Status is { Role: RaftRole.Leader } status
-                && status.Leader == machine.Id) is Machine leader)
+            if (
+                Array.Find(_machines, machine =>
+                    machine.Runtime is not null
+                    && machine.Replica.Status is { Role: RaftRole.Leader } status
+                    && status.Leader == machine.Id
+                )
+                is Machine leader
+            )
             {
                 return leader;
             }
 
-            // A confirmed read proves that there is a leader. The leader's own status says so at the end of that iteration.
+            // A confirmed read proves that there is a leader. The leader's own status says so at the end of that
+            // iteration.
             await _machines[0].Replica.ConfirmReadAsync(NodeClock.SystemMs + 1000);
         }
     }
@@ -69,28 +80,53 @@ internal sealed class ThreadedCluster : IDisposable
         public void Start(IProcessTuning? tuning = null)
         {
             DataDirectory directory = _directory = DataDirectory.Open(Disk, "data");
-            NodeIdentity identity = directory.Identity ?? new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, cluster._initialMembers);
+            NodeIdentity identity = directory.Identity
+                ?? new NodeIdentity(
+                    TestCluster.ClusterId,
+                    Id,
+                    $"n{Id}",
+                    BootstrapPhase.Formed,
+                    cluster._initialMembers
+                );
             directory.WriteIdentity(identity);
-            RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, identity, new WalOptions { SegmentBytes = 4 << 20 }, NodeClock.SystemMs,
-                () => NodeClock.SystemMs * 1000);
+            RecoveredNode recovered = NodeRecovery.Recover(
+                Disk,
+                directory,
+                identity,
+                new WalOptions { SegmentBytes = 4 << 20 },
+                NodeClock.SystemMs,
+                () => NodeClock.SystemMs * 1000
+            );
             _log = recovered.Log;
             NodeOptions options = new()
             {
                 Cluster = TestCluster.ClusterId,
-                Raft = new RaftOptions { Id = Id, Seed = Id.Value, MinElectionTimeoutMs = 600, MaxElectionTimeoutMs = 1200, HeartbeatIntervalMs = 60 },
+                Raft = new RaftOptions
+                {
+                    Id = Id,
+                    Seed = Id.Value,
+                    MinElectionTimeoutMs = 600,
+                    MaxElectionTimeoutMs = 1200,
+                    HeartbeatIntervalMs = 60,
+                },
                 LogReserveBytes = 64 << 10,
             };
             Replica = new Replica(options, recovered.Start, this);
             _receiver = Replica;
-            Runtime = new NodeRuntime(Replica, recovered.Start.Log, Supervisors.Reporting(failure =>
-            {
-                lock (Failures)
+            Runtime = new NodeRuntime(
+                Replica,
+                recovered.Start.Log,
+                Supervisors.Reporting(failure =>
                 {
-                    Failures.Add(failure);
-                }
+                    lock (Failures)
+                    {
+                        Failures.Add(failure);
+                    }
 
-                HasFailed.Set();
-            }), tuning: tuning);
+                    HasFailed.Set();
+                }),
+                tuning: tuning
+            );
             Runtime.Start();
         }
 

@@ -26,8 +26,6 @@ internal static class WholeSnapshot
     public static void Receive(TestCluster cluster, TestNode node, StoreChunkJob order)
     {
         node.Replica.SnapshotWorker.Enqueue(order);
-        while (node.Replica.SnapshotWorker.RunOnce(cluster.NowMs))
-        {
-        }
+        while (node.Replica.SnapshotWorker.RunOnce(cluster.NowMs)) { }
     }
 }

@@ -62,7 +62,9 @@ public sealed class ClockProposerTests
             cluster.Run(5000);
         }
 
-        Assert.All(cluster.Nodes, node => Assert.Equal([3], Enumerable.Range(2, 3).Where(revision => node.Replica.View!.IsTimeInDoubt(revision))));
+        Assert.All(cluster.Nodes, node =>
+            Assert.Equal([3], Enumerable.Range(2, 3).Where(revision => node.Replica.View!.IsTimeInDoubt(revision)))
+        );
     }
 
     // Defect: the idle time before the election hid a clock that was ahead.
@@ -81,10 +83,14 @@ public sealed class ClockProposerTests
         TestNode second = cluster.RunUntilLeader();
         WriteAndReadTime(cluster, second);
 
-        Assert.Equal((errorMs > 0, false), (second.Replica.View!.IsTimeInDoubt(2), second.Replica.View!.IsTimeInDoubt(3)));
+        Assert.Equal(
+            (errorMs > 0, false),
+            (second.Replica.View!.IsTimeInDoubt(2), second.Replica.View!.IsTimeInDoubt(3))
+        );
     }
 
-    // Defect: the log had the same length after the leader's entries were replaced, so it seemed to have been idle all the time.
+    // Defect: the log had the same length after the leader's entries were replaced, so it seemed to have been idle all
+    // the time.
     [Fact]
     public void Write_OldLeadersEntriesReplacedByAsMany_IsNotInDoubt()
     {
@@ -103,7 +109,10 @@ public sealed class ClockProposerTests
         Assert.Equal(first.Replica.Core.LastEntry.Index, cluster.Leader.Replica.Core.LastEntry.Index);
         cluster.Heal();
         cluster.RunUntilCaughtUp(first);
-        Assert.Equal(AdminResult.Done, cluster.Await(cluster.Leader.Replica.TransferLeadershipAsync(first.Id, cluster.NowMs + 5000)).Result);
+        Assert.Equal(
+            AdminResult.Done,
+            cluster.Await(cluster.Leader.Replica.TransferLeadershipAsync(first.Id, cluster.NowMs + 5000)).Result
+        );
         cluster.Commit(first, "k", "v");
 
         Assert.DoesNotContain([2L, 3, 4], first.Replica.View!.IsTimeInDoubt);
@@ -113,12 +122,17 @@ public sealed class ClockProposerTests
     {
         cluster.Commit(node, "k", "v");
         using KvReader reader = node.Replica.OpenReader()!;
-        Assert.True(reader.TryGet("k"u8, reader.View.Revision, int.MaxValue, out _, out _, out Attribution attribution));
+        Assert.True(
+            reader.TryGet("k"u8, reader.View.Revision, int.MaxValue, out _, out _, out Attribution attribution)
+        );
         return attribution.TimeMs;
     }
 
-    private TestCluster Start(int count) => new(count, options => options with
-    {
-        TimeOfDayOffsetMs = () => OffsetMs + _errorsMs.GetValueOrDefault(options.Raft.Id),
-    });
+    private TestCluster Start(int count) =>
+        new(count, options =>
+            options with
+            {
+                TimeOfDayOffsetMs = () => OffsetMs + _errorsMs.GetValueOrDefault(options.Raft.Id),
+            }
+        );
 }

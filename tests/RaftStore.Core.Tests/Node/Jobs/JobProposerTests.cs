@@ -6,7 +6,10 @@ using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests.Jobs;
 
-/// <summary>A background job on the leader, such as the expiry of leases: it reads a table, and proposes a command that changes it.</summary>
+/// <summary>
+/// A background job on the leader, such as the expiry of leases: it reads a table, and proposes a command that changes
+/// it.
+/// </summary>
 public sealed class JobProposerTests
 {
     private static readonly KvSetting Quota = KvSetting.Find("quotaBytes")!;
@@ -27,11 +30,15 @@ public sealed class JobProposerTests
                 proposed += QuotaOf(leader) == KvLimits.None && job.TryPropose(Change(2 << 20)) ? 1 : 0;
                 return QuotaOf(leader) == 2 << 20;
             },
-            "the job's command is applied");
+            "the job's command is applied"
+        );
 
         Assert.Equal((1, before + 1), (proposed, leader.Status.AppliedIndex));
         Assert.True(job.IsFree);
-        cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => QuotaOf(node) == 2 << 20), "every member has applied it");
+        cluster.RunUntil(
+            () => cluster.Nodes.TrueForAll(node => QuotaOf(node) == 2 << 20),
+            "every member has applied it"
+        );
     }
 
     [Fact]
@@ -56,7 +63,10 @@ public sealed class JobProposerTests
         cluster.Isolate(old);
         Assert.True(job.TryPropose(Change(2 << 20)));
         Assert.False(job.IsFree);
-        cluster.RunUntil(() => cluster.Nodes.Exists(node => node != old && node.Status.Role == Raft.RaftRole.Leader), "another node leads");
+        cluster.RunUntil(
+            () => cluster.Nodes.Exists(node => node != old && node.Status.Role == Raft.RaftRole.Leader),
+            "another node leads"
+        );
         cluster.Heal();
         cluster.RunUntil(() => !old.Status.Leader.IsNone && old.Status.Leader != old.Id, "it follows the new leader");
 

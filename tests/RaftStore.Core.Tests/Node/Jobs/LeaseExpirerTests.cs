@@ -46,7 +46,12 @@ public sealed class LeaseExpirerTests
         TestNode leader = _cluster.RunUntilLeader();
         for (int i = 0; i < Leases; i++)
         {
-            _ = leader.Replica.WriteAsync(new GrantLeaseCommand(0, 3000).Encode(), _cluster.NowMs + TestCluster.WriteTimeoutMs).AsTask();
+            _ = leader
+                .Replica.WriteAsync(
+                    new GrantLeaseCommand(0, 3000).Encode(),
+                    _cluster.NowMs + TestCluster.WriteTimeoutMs
+                )
+                .AsTask();
         }
 
         _cluster.RunUntil(() => Count(leader) == Leases, "all are granted");
@@ -71,13 +76,16 @@ public sealed class LeaseExpirerTests
         Write(leader, new GrantLeaseCommand(1, request == "renew" ? ttlMs : 1000).Encode());
         Write(leader, new GrantLeaseCommand(2, 1000).Encode());
         StallFollowers(true);
-        ValueTask<WriteOutcome> response = Start(leader, request switch
-        {
-            "grant" => new GrantLeaseCommand(0, ttlMs).Encode(),
-            "renew" => new RenewLeasesCommand([1]).Encode(),
-            "lock" => new AcquireLockCommand("job"u8.ToArray(), "me", ttlMs, Waits: false).Encode(),
-            _ => PutCommand.Encode("k"u8, "v"u8, lease: LeaseBinding.WithTtl(ttlMs)),
-        });
+        ValueTask<WriteOutcome> response = Start(
+            leader,
+            request switch
+            {
+                "grant" => new GrantLeaseCommand(0, ttlMs).Encode(),
+                "renew" => new RenewLeasesCommand([1]).Encode(),
+                "lock" => new AcquireLockCommand("job"u8.ToArray(), "me", ttlMs, Waits: false).Encode(),
+                _ => PutCommand.Encode("k"u8, "v"u8, lease: LeaseBinding.WithTtl(ttlMs)),
+            }
+        );
         _cluster.Run(1800);
         StallFollowers(false);
 
@@ -124,7 +132,9 @@ public sealed class LeaseExpirerTests
         cluster.Elapse(3000);
         cluster.Run(100);
 
-        WriteOutcome renewed = cluster.Await(node.Replica.WriteAsync(new RenewLeasesCommand([1]).Encode(), cluster.NowMs + 1000));
+        WriteOutcome renewed = cluster.Await(
+            node.Replica.WriteAsync(new RenewLeasesCommand([1]).Encode(), cluster.NowMs + 1000)
+        );
         Assert.Equal(KvStatus.Done, renewed.Result.Parts[0].Status);
     }
 
@@ -162,7 +172,8 @@ public sealed class LeaseExpirerTests
         Assert.InRange(ended, 600, 1200);
     }
 
-    // Clients grant a lease, renew it once and leave. So each sync of the slow disks ends one checkpoint, and the next begins at once.
+    // Clients grant a lease, renew it once and leave. So each sync of the slow disks ends one checkpoint, and the next
+    // begins at once.
     [Theory]
     [InlineData(1, 700)]
     [InlineData(1, 1500)]
@@ -182,7 +193,9 @@ public sealed class LeaseExpirerTests
                 Send(new RenewLeasesCommand([step == Abandoned ? -1 : step]).Encode());
             }
 
-            cluster.Nodes.ForEach(node => node.IsDiskStalled = step % (syncMs / 10) != 0 && (nodes == 1 || node != leader));
+            cluster.Nodes.ForEach(node =>
+                node.IsDiskStalled = step % (syncMs / 10) != 0 && (nodes == 1 || node != leader)
+            );
             cluster.Run(10);
             grantedMs ??= IsAlive() ? cluster.NowMs : null;
             Assert.InRange(cluster.NowMs - (grantedMs ?? cluster.NowMs), 0, 2500 + (4 * syncMs));
@@ -192,7 +205,8 @@ public sealed class LeaseExpirerTests
 
         bool IsAlive() => leader.Replica.View!.Table<LeasesView>().Find(Abandoned) is not null;
 
-        void Send(ReadOnlyMemory<byte> command) => _ = leader.Replica.WriteAsync(command, cluster.NowMs + TestCluster.WriteTimeoutMs).AsTask();
+        void Send(ReadOnlyMemory<byte> command) =>
+            _ = leader.Replica.WriteAsync(command, cluster.NowMs + TestCluster.WriteTimeoutMs).AsTask();
     }
 
     // The TTL is longer than a new leader's grace period.
@@ -217,14 +231,17 @@ public sealed class LeaseExpirerTests
 
     private static int Count(TestNode node) => node.Replica.View!.Table<LeasesView>().All.Count();
 
-    private TestNode? Next(TestNode old) => _cluster.Nodes.Find(node => node != old && node.Status.Role == Raft.RaftRole.Leader);
+    private TestNode? Next(TestNode old) =>
+        _cluster.Nodes.Find(node => node != old && node.Status.Role == Raft.RaftRole.Leader);
 
-    private ValueTask<WriteOutcome> Start(TestNode node, ReadOnlyMemory<byte> command)
-        => node.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs);
+    private ValueTask<WriteOutcome> Start(TestNode node, ReadOnlyMemory<byte> command) =>
+        node.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs);
 
-    private void Write(TestNode node, ReadOnlyMemory<byte> command) => Assert.Equal(KvStatus.Done, _cluster.Await(Start(node, command)).Result.Status);
+    private void Write(TestNode node, ReadOnlyMemory<byte> command) =>
+        Assert.Equal(KvStatus.Done, _cluster.Await(Start(node, command)).Result.Status);
 
-    private void StallFollowers(bool isStalled) => _cluster.Nodes.ForEach(node => node.IsDiskStalled = isStalled && node.Status.Role != Raft.RaftRole.Leader);
+    private void StallFollowers(bool isStalled) =>
+        _cluster.Nodes.ForEach(node => node.IsDiskStalled = isStalled && node.Status.Role != Raft.RaftRole.Leader);
 
     private void AssertAllEndAfter(TestNode leader, int ttlMs)
     {
@@ -235,7 +252,12 @@ public sealed class LeaseExpirerTests
 
     private void Grant(TestNode node, long ttlMs)
     {
-        WriteOutcome outcome = _cluster.Await(node.Replica.WriteAsync(new GrantLeaseCommand(0, ttlMs).Encode(), _cluster.NowMs + TestCluster.WriteTimeoutMs));
+        WriteOutcome outcome = _cluster.Await(
+            node.Replica.WriteAsync(
+                new GrantLeaseCommand(0, ttlMs).Encode(),
+                _cluster.NowMs + TestCluster.WriteTimeoutMs
+            )
+        );
         Assert.Equal(ttlMs, outcome.Result.Lease?.TtlMs);
         _cluster.RunUntil(() => _cluster.Nodes.TrueForAll(one => Count(one) == 1), "every node has the lease");
     }

@@ -29,8 +29,16 @@ public sealed class LeaseRenewalsTests
         }
 
         Assert.Equal(index, _cluster.Leader.Status.AppliedIndex);
-        Assert.InRange(Ask(_cluster.Followers[0], renews: false)!.Value.RemainingMs, ttlMs / 2, (ttlMs / 2) + LeaseReport.ResponseTimeMs);
-        Assert.InRange(TimeUntilGone(), (ttlMs / 2) + LeaseReport.ResponseTimeMs - 20, (ttlMs / 2) + LeaseReport.ResponseTimeMs + 100);
+        Assert.InRange(
+            Ask(_cluster.Followers[0], renews: false)!.Value.RemainingMs,
+            ttlMs / 2,
+            (ttlMs / 2) + LeaseReport.ResponseTimeMs
+        );
+        Assert.InRange(
+            TimeUntilGone(),
+            (ttlMs / 2) + LeaseReport.ResponseTimeMs - 20,
+            (ttlMs / 2) + LeaseReport.ResponseTimeMs + 100
+        );
     }
 
     [Fact]
@@ -79,7 +87,9 @@ public sealed class LeaseRenewalsTests
         while (Find(1) is not null)
         {
             Assert.InRange(_cluster.NowMs - renewedMs, 0, 2 * (ttlMs + 10_000 + tenureMs));
-            _cluster.Await(_cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + TestCluster.WriteTimeoutMs));
+            _cluster.Await(
+                _cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + TestCluster.WriteTimeoutMs)
+            );
             _cluster.Run(tenureMs);
         }
 
@@ -89,12 +99,28 @@ public sealed class LeaseRenewalsTests
     [Fact]
     public void NewLeader_InheritsMoreLeasesThanOneEntryHolds_EndsThemAll()
     {
-        long[] ids = [.. Enumerable.Range(1, CheckpointLeasesCommand.MaxCount).Select(id => (long)id), long.MinValue, long.MaxValue];
-        Task[] grants = [.. ids.Select(id => _cluster.Leader.Replica.WriteAsync(new GrantLeaseCommand(id, 3000).Encode(), _cluster.NowMs + 5000).AsTask())];
+        long[] ids =
+        [
+            .. Enumerable.Range(1, CheckpointLeasesCommand.MaxCount).Select(id => (long)id),
+            long.MinValue,
+            long.MaxValue,
+        ];
+        Task[] grants =
+        [
+            .. ids.Select(id =>
+                _cluster
+                    .Leader.Replica.WriteAsync(new GrantLeaseCommand(id, 3000).Encode(), _cluster.NowMs + 5000)
+                    .AsTask()
+            ),
+        ];
         _cluster.RunUntil(() => grants.All(grant => grant.IsCompleted), "all are granted");
-        Array.ForEach([.. ids.Chunk(RenewLeasesCommand.MaxCount)], batch => Write(new RenewLeasesCommand(batch).Encode()));
+        Array.ForEach([.. ids.Chunk(RenewLeasesCommand.MaxCount)], batch =>
+            Write(new RenewLeasesCommand(batch).Encode())
+        );
         Assert.Equal(ids.Length, Leases().All.Count(lease => lease.IsRenewedInMemory));
-        _cluster.Await(_cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + TestCluster.WriteTimeoutMs));
+        _cluster.Await(
+            _cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + TestCluster.WriteTimeoutMs)
+        );
 
         _cluster.RunUntil(() => Leases().LeaseCount == 0, "all have ended", limitMs: 5000);
     }
@@ -125,7 +151,12 @@ public sealed class LeaseRenewalsTests
     private KvLease? Find(long id) => Leases().Find(id);
 
     private void Write(ReadOnlyMemory<byte> command) =>
-        Assert.Equal(KvStatus.Done, _cluster.Await(_cluster.Leader.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs)).Result.Status);
+        Assert.Equal(
+            KvStatus.Done,
+            _cluster
+                .Await(_cluster.Leader.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs))
+                .Result.Status
+        );
 
     private void Hold(long id, long ttlMs)
     {
@@ -134,7 +165,9 @@ public sealed class LeaseRenewalsTests
     }
 
     private LeaseTime? Ask(TestNode node, bool renews) =>
-        _cluster.Await(node.Replica.AskAboutLeasesAsync([1], renews, _cluster.NowMs + LeaseReport.ResponseTimeMs))?.Leases.Single();
+        _cluster
+            .Await(node.Replica.AskAboutLeasesAsync([1], renews, _cluster.NowMs + LeaseReport.ResponseTimeMs))
+            ?.Leases.Single();
 
     private long TimeUntilGone()
     {

@@ -19,7 +19,14 @@ public sealed class NodeHistoryTests
         TestNode follower = cluster.Followers[0];
         cluster.Run(200);
 
-        KvResult result = cluster.Await(follower.Replica.WriteAsync(CompactCommand.Encode(Versions - 9), cluster.NowMs + TestCluster.WriteTimeoutMs)).Result;
+        KvResult result = cluster
+            .Await(
+                follower.Replica.WriteAsync(
+                    CompactCommand.Encode(Versions - 9),
+                    cluster.NowMs + TestCluster.WriteTimeoutMs
+                )
+            )
+            .Result;
         Assert.Equal((KvStatus.Done, Versions + 1L), (result.Status, result.Revision));
         Assert.Equal(Versions - 9, leader.Replica.View!.CompactedRevision);
         Assert.True(leader.Replica.View!.StoredBytes > 11 * ValueBytes);
@@ -41,13 +48,19 @@ public sealed class NodeHistoryTests
         TestNode leader = cluster.RunUntilLeader();
         WriteMany(cluster, leader, 5_000);
         TestNode follower = cluster.Followers[0];
-        ValueTask<WriteOutcome> compact = leader.Replica.WriteAsync(CompactCommand.Encode(5_001), cluster.NowMs + TestCluster.WriteTimeoutMs);
+        ValueTask<WriteOutcome> compact = leader.Replica.WriteAsync(
+            CompactCommand.Encode(5_001),
+            cluster.NowMs + TestCluster.WriteTimeoutMs
+        );
         Assert.Equal(KvStatus.Done, cluster.Await(compact).Result.Status);
         cluster.Run(50);
         follower.Kill();
         Assert.True(leader.Replica.View!.StoredBytes > ValueBytes);
         follower.Start();
-        cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Replica.View!.StoredBytes == ValueBytes), "everything dropped everywhere");
+        cluster.RunUntil(
+            () => cluster.Nodes.TrueForAll(node => node.Replica.View!.StoredBytes == ValueBytes),
+            "everything dropped everywhere"
+        );
         cluster.Run(500);
         Assert.Single(cluster.Nodes.Select(node => node.Replica.View!.Hash).Distinct());
     }
@@ -62,8 +75,12 @@ public sealed class NodeHistoryTests
         Assert.Equal(KvStatus.Done, Compact(2));
         Assert.Equal(KvStatus.AlreadyCompacted, Compact(2));
 
-        KvStatus Compact(long revision)
-            => cluster.Await(node.Replica.WriteAsync(CompactCommand.Encode(revision), cluster.NowMs + TestCluster.WriteTimeoutMs)).Result.Status;
+        KvStatus Compact(long revision) =>
+            cluster
+                .Await(
+                    node.Replica.WriteAsync(CompactCommand.Encode(revision), cluster.NowMs + TestCluster.WriteTimeoutMs)
+                )
+                .Result.Status;
     }
 
     [Fact]
@@ -104,7 +121,10 @@ public sealed class NodeHistoryTests
     {
         for (int written = 0; written < count; written += 100)
         {
-            List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(written, 100).Select(_ => cluster.Write(node, "k", "123456789"))];
+            List<ValueTask<WriteOutcome>> writes =
+            [
+                .. Enumerable.Range(written, 100).Select(_ => cluster.Write(node, "k", "123456789")),
+            ];
             writes.ForEach(write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
         }
     }

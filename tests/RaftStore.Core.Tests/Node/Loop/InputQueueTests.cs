@@ -6,13 +6,15 @@ namespace RaftStore.Node.Tests.Loop;
 
 public sealed class InputQueueTests
 {
-    private readonly InputQueue _queue = new(new NodeOptions
-    {
-        Cluster = new ClusterId(1),
-        Raft = new RaftOptions { Id = N1, Seed = 1 },
-        MaxWaiters = 2,
-        MaxInputBytes = 100,
-    });
+    private readonly InputQueue _queue = new(
+        new NodeOptions
+        {
+            Cluster = new ClusterId(1),
+            Raft = new RaftOptions { Id = N1, Seed = 1 },
+            MaxWaiters = 2,
+            MaxInputBytes = 100,
+        }
+    );
 
     [Fact]
     public void TakeAll_AfterInputs_GivesThemInOrderOnce()
@@ -30,10 +32,27 @@ public sealed class InputQueueTests
     [Fact]
     public async Task Reads_AddedByManyThreadsUntilTheQueueStops_AreTakenOnceAndInOrder()
     {
-        InputQueue queue = new(new NodeOptions { Cluster = new ClusterId(1), Raft = new RaftOptions { Id = N1, Seed = 1 } });
+        InputQueue queue = new(
+            new NodeOptions
+            {
+                Cluster = new ClusterId(1),
+                Raft = new RaftOptions { Id = N1, Seed = 1 },
+            }
+        );
         WaiterPool<ReadWaiter> pool = new(owner => new ReadWaiter(owner));
-        Task<List<ReadWaiter>[]> adding = Task.WhenAll(Enumerable.Range(0, 3).Select(_ => Task.Run(() =>
-            Enumerable.Range(0, 30_000).Select(_ => pool.Rent()).Where(read => queue.TryAdd(read) == RefusalReason.None).ToList())));
+        Task<List<ReadWaiter>[]> adding = Task.WhenAll(
+            Enumerable
+                .Range(0, 3)
+                .Select(_ =>
+                    Task.Run(() =>
+                        Enumerable
+                            .Range(0, 30_000)
+                            .Select(_ => pool.Rent())
+                            .Where(read => queue.TryAdd(read) == RefusalReason.None)
+                            .ToList()
+                    )
+                )
+        );
 
         List<object> taken = [];
         while (taken.Count < 50_000)
@@ -56,9 +75,13 @@ public sealed class InputQueueTests
         Assert.Equal(RefusalReason.None, _queue.TryAdd(Write(60)));
         Assert.Equal(RefusalReason.Overloaded, _queue.TryAdd(Write(60)));
         Assert.Equal(RefusalReason.None, _queue.TryAdd(Write(40)));
-        Assert.Equal(RefusalReason.Overloaded, _queue.TryAdd(new ReadWaiter(new WaiterPool<ReadWaiter>(pool => new ReadWaiter(pool)))));
+        Assert.Equal(
+            RefusalReason.Overloaded,
+            _queue.TryAdd(new ReadWaiter(new WaiterPool<ReadWaiter>(pool => new ReadWaiter(pool))))
+        );
 
-        // The event loop has taken the write, but that makes no room in the queue: without a leader the write keeps waiting, and its bytes still count.
+        // The event loop has taken the write, but that makes no room in the queue: without a leader the write keeps
+        // waiting, and its bytes still count.
         Assert.Equal(2, _queue.TakeAll().Length);
         Assert.Equal(RefusalReason.Overloaded, _queue.TryAdd(Write(1)));
 
@@ -79,7 +102,12 @@ public sealed class InputQueueTests
     [Fact]
     public async Task Wait_InputComes_Ends()
     {
-        Task<bool> waiting = Task.Factory.StartNew(() => _queue.Wait(60_000), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        Task<bool> waiting = Task.Factory.StartNew(
+            () => _queue.Wait(60_000),
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
         _queue.AddEvent("input");
 
         Assert.True(await waiting.WaitAsync(TimeSpan.FromSeconds(30)));
@@ -88,7 +116,12 @@ public sealed class InputQueueTests
     [Fact]
     public async Task Wait_Stopped_ReturnsAtOnceFromThenOn()
     {
-        Task<bool> waiting = Task.Factory.StartNew(() => _queue.Wait(60_000), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        Task<bool> waiting = Task.Factory.StartNew(
+            () => _queue.Wait(60_000),
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
         _queue.Stop();
 
         Assert.False(await waiting.WaitAsync(TimeSpan.FromSeconds(30)));
@@ -100,7 +133,11 @@ public sealed class InputQueueTests
     public void TryAdd_TooManyControlRequests_IsRefused()
     {
         int taken = 0;
-        while (_queue.TryAddControlRequest(new ClusterStatusInput(new(TaskCreationOptions.RunContinuationsAsynchronously), 0)))
+        while (
+            _queue.TryAddControlRequest(
+                new ClusterStatusInput(new(TaskCreationOptions.RunContinuationsAsynchronously), 0)
+            )
+        )
         {
             taken++;
         }
@@ -108,5 +145,6 @@ public sealed class InputQueueTests
         Assert.Equal(256, taken);
     }
 
-    private static WriteWaiter Write(int bytes) => new(new WaiterPool<WriteWaiter>(pool => new WriteWaiter(pool))) { HeldBytes = bytes };
+    private static WriteWaiter Write(int bytes) =>
+        new(new WaiterPool<WriteWaiter>(pool => new WriteWaiter(pool))) { HeldBytes = bytes };
 }

@@ -28,12 +28,23 @@ public sealed class InputRouterTests
         InputRouter routes = new(_node.Replica.Core);
         long term = _node.Replica.Core.Term + 5;
 
-        routes.Dispatch(new Heartbeat(N2, N1, term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, CommitAtEcho: 0));
+        routes.Dispatch(
+            new Heartbeat(
+                N2,
+                N1,
+                term,
+                LeaderCommit: 0,
+                ReadRound: 0,
+                EchoedStampMs: -1,
+                QuorumAgeMs: 0,
+                CommitAtEcho: 0
+            )
+        );
 
         Assert.Equal(term, _node.Replica.Core.Term);
     }
 
     [Fact]
-    public void Dispatch_UnknownInput_Throws()
-        => Assert.Throws<NotSupportedException>(() => new InputRouter(_node.Replica.Core).Dispatch("no input"));
+    public void Dispatch_UnknownInput_Throws() =>
+        Assert.Throws<NotSupportedException>(() => new InputRouter(_node.Replica.Core).Dispatch("no input"));
 }

@@ -16,14 +16,20 @@ public sealed class LeaderlessTimerTests
         ValueTask<RefusalReason> reading = cut.Replica.ConfirmReadAsync(cluster.NowMs + 60_000);
         cluster.Run(4000);
 
-        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.NoLeader), cluster.Await(waiting) is var early ? (early.Certainty, early.Reason) : default);
+        Assert.Equal(
+            (WriteCertainty.NotApplied, RefusalReason.NoLeader),
+            cluster.Await(waiting) is var early ? (early.Certainty, early.Reason) : default
+        );
         Assert.Equal(RefusalReason.NoLeader, cluster.Await(reading));
         long begun = cluster.NowMs;
         WriteOutcome late = cluster.Await(cluster.Write(cut, "a", "2", timeoutMs: 60_000));
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.NoLeader), (late.Certainty, late.Reason));
         Assert.Equal(RefusalReason.NoLeader, cluster.Await(cut.Replica.ConfirmReadAsync(cluster.NowMs + 60_000)));
         Assert.InRange(cluster.NowMs - begun, 0, 40);
-        ValueTask<AdminOutcome> change = cut.Replica.ChangeMembershipAsync(new MemberRemoval(cluster.Followers[0].Id, Force: false), cluster.NowMs + 60_000);
+        ValueTask<AdminOutcome> change = cut.Replica.ChangeMembershipAsync(
+            new MemberRemoval(cluster.Followers[0].Id, Force: false),
+            cluster.NowMs + 60_000
+        );
         Assert.Equal(AdminResult.NoLeader, cluster.Await(change).Result);
         Assert.InRange(cluster.NowMs - begun, 0, 200);
         Assert.Equal(0, cut.Replica.Waiters);

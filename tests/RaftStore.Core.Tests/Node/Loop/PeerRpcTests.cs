@@ -52,12 +52,24 @@ public sealed class PeerRpcTests
         Assert.False(call.IsCompleted);
 
         _cluster.Filter = null;
-        Respond(new ClusterStatusResponse(_leader.Id, _asking.Id, _request.Term, _request.Id,
-            new ClusterView(FromLeader: true, _leader.Id, _request.Term, 0, [])));
+        Respond(
+            new ClusterStatusResponse(
+                _leader.Id,
+                _asking.Id,
+                _request.Term,
+                _request.Id,
+                new ClusterView(FromLeader: true, _leader.Id, _request.Term, 0, [])
+            )
+        );
         _cluster.Settle();
         Assert.True(TestCluster.Result(call).FromLeader);
     }
 
-    private void Respond(Message response)
-        => _cluster.Send(response.From, response.To, PeerChannel.Control, MessageEncoder.Encode(TestCluster.ClusterId, response, out _));
+    private void Respond(Message response) =>
+        _cluster.Send(
+            response.From,
+            response.To,
+            PeerChannel.Control,
+            MessageEncoder.Encode(TestCluster.ClusterId, response, out _)
+        );
 }

@@ -35,8 +35,8 @@ public sealed class RequestIdGeneratorTests
     }
 
     [Fact]
-    public void Next_OfTwoNodesWithOneSeed_Differs()
-        => Assert.NotEqual(Make(seed: 1, nowMs: 5, term: 3, id: 1).Next(), Make(seed: 1, nowMs: 5, term: 3, id: 2).Next());
+    public void Next_OfTwoNodesWithOneSeed_Differs() =>
+        Assert.NotEqual(Make(seed: 1, nowMs: 5, term: 3, id: 1).Next(), Make(seed: 1, nowMs: 5, term: 3, id: 2).Next());
 
     [Fact]
     public void Next_CounterUsedUp_PicksANewUpperHalf()
@@ -61,7 +61,14 @@ public sealed class RequestIdGeneratorTests
     {
         NodeId self = new(id);
         Configuration members = new([new Member(self, "n", "p:1", "")]);
-        return new RequestIdGenerator(new RaftOptions { Id = self, Seed = seed },
-            new RaftInitialState { Configuration = members, NowMs = nowMs, HardState = new HardState(term, NodeId.None) });
+        return new RequestIdGenerator(
+            new RaftOptions { Id = self, Seed = seed },
+            new RaftInitialState
+            {
+                Configuration = members,
+                NowMs = nowMs,
+                HardState = new HardState(term, NodeId.None),
+            }
+        );
     }
 }

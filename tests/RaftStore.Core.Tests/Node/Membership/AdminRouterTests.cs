@@ -10,7 +10,14 @@ public sealed class AdminRouterTests
 {
     private const int TimeoutMs = 30_000;
 
-    private static readonly LearnerAddition Newcomer = new("n9", "127.0.0.1:9", "", AutoPromote: false, NodeId.None, Instance: 0);
+    private static readonly LearnerAddition Newcomer = new(
+        "n9",
+        "127.0.0.1:9",
+        "",
+        AutoPromote: false,
+        NodeId.None,
+        Instance: 0
+    );
 
     [Fact]
     public void Change_LeaderDiesBeforeReceivingIt_IsDoneByTheNext()
@@ -79,10 +86,17 @@ public sealed class AdminRouterTests
         cluster.RunUntilLeader();
 
         LearnerAddition addition = Newcomer with { Name = Address, PeerAddress = Address };
-        AdminOutcome added = cluster.Await(cluster.Followers[0].Replica.ChangeMembershipAsync(addition, cluster.NowMs + TimeoutMs));
+        AdminOutcome added = cluster.Await(
+            cluster.Followers[0].Replica.ChangeMembershipAsync(addition, cluster.NowMs + TimeoutMs)
+        );
         Assert.Equal(AdminResult.Done, added.Result);
 
-        cluster.Await(cluster.Leader.Replica.ChangeMembershipAsync(new MemberUpdate(added.Member, "other:1", null, null), cluster.NowMs + TimeoutMs));
+        cluster.Await(
+            cluster.Leader.Replica.ChangeMembershipAsync(
+                new MemberUpdate(added.Member, "other:1", null, null),
+                cluster.NowMs + TimeoutMs
+            )
+        );
         Assert.Equal("other:1", cluster.Leader.Status.Configuration.Find(added.Member)!.Name);
     }
 
@@ -101,7 +115,10 @@ public sealed class AdminRouterTests
 
         MemberRemoval removal = new(cluster.Followers[1].Id, Force: false);
 
-        Assert.Equal(AdminResult.WouldLoseQuorum, cluster.Await(leader.Replica.ChangeMembershipAsync(removal, cluster.NowMs + TimeoutMs)).Result);
+        Assert.Equal(
+            AdminResult.WouldLoseQuorum,
+            cluster.Await(leader.Replica.ChangeMembershipAsync(removal, cluster.NowMs + TimeoutMs)).Result
+        );
     }
 
     [Theory]
@@ -123,7 +140,10 @@ public sealed class AdminRouterTests
         Configuration before = lost.Status.AppliedConfiguration;
 
         ValueTask<AdminOutcome> call = asked.Replica.ChangeMembershipAsync(change, cluster.NowMs + TimeoutMs);
-        cluster.RunUntil(() => lost.Status.AppliedConfiguration != before && !lost.Status.AppliedConfiguration.IsJoint, "the change");
+        cluster.RunUntil(
+            () => lost.Status.AppliedConfiguration != before && !lost.Status.AppliedConfiguration.IsJoint,
+            "the change"
+        );
         cluster.Run(200);
         Assert.False(call.IsCompleted);
         Configuration done = lost.Status.AppliedConfiguration;
@@ -146,7 +166,10 @@ public sealed class AdminRouterTests
         ValueTask<AdminOutcome> call = deposed.Replica.ChangeMembershipAsync(Newcomer, cluster.NowMs + TimeoutMs);
         cluster.Settle();
         Assert.NotSame(before, deposed.Status.Configuration);
-        cluster.RunUntil(() => cluster.Nodes.Exists(node => node != deposed && node.Status.Role == RaftRole.Leader), "another leader");
+        cluster.RunUntil(
+            () => cluster.Nodes.Exists(node => node != deposed && node.Status.Role == RaftRole.Leader),
+            "another leader"
+        );
 
         cluster.Heal();
 

@@ -20,14 +20,21 @@ public sealed class PlacementPublisherTests
     public void Restart_WithOtherFlags_ReplacesAndRemovesThePlacement()
     {
         (string Zone, int Priority) flags = ("a", -1);
-        TestCluster cluster = new(3, options => options.Raft.Id.Value == 2 ? options with { Placement = new(flags.Zone, flags.Priority) } : options);
+        TestCluster cluster = new(3, options =>
+            options.Raft.Id.Value == 2 ? options with { Placement = new(flags.Zone, flags.Priority) } : options
+        );
         foreach ((string, int) next in new[] { ("a", -1), ("b", -1), ("b", -2), ("", 0) })
         {
             flags = next;
             cluster[2].Kill();
             cluster[2].Start();
 
-            cluster.RunUntil(() => cluster[1].Status.AppliedConfiguration.Members[1] is var listed && (listed.Zone, listed.LeaderPriority) == next, $"{next}");
+            cluster.RunUntil(
+                () =>
+                    cluster[1].Status.AppliedConfiguration.Members[1] is var listed
+                    && (listed.Zone, listed.LeaderPriority) == next,
+                $"{next}"
+            );
         }
 
         Assert.Equal(1, ConfigurationCodec.Encode(cluster[1].Status.AppliedConfiguration)[0]);
@@ -57,11 +64,20 @@ public sealed class PlacementPublisherTests
     {
         TestCluster cluster = new(7, options => options with { Placement = new("a") });
         cluster.CreepUntil(() => cluster.LeaderOrNull is { } leader && leader.Replica.Core.ConfigurationIndex > 0);
-        LearnerAddition added = new("n9", "h:9", "", AutoPromote: true, NodeId.None, Instance: 0) { Placement = new("b", -3), IsReadReplica = true };
+        LearnerAddition added = new("n9", "h:9", "", AutoPromote: true, NodeId.None, Instance: 0)
+        {
+            Placement = new("b", -3),
+            IsReadReplica = true,
+        };
 
-        AdminOutcome outcome = cluster.Await(cluster.Followers[0].Replica.ChangeMembershipAsync(added, cluster.NowMs + 2000));
+        AdminOutcome outcome = cluster.Await(
+            cluster.Followers[0].Replica.ChangeMembershipAsync(added, cluster.NowMs + 2000)
+        );
 
         Assert.Equal(AdminResult.Done, outcome.Result);
-        Assert.True(cluster.Leader.Status.Configuration.Find(outcome.Member) is { Zone: "b", LeaderPriority: -3, IsReadReplica: true, AutoPromote: false });
+        Assert.True(
+            cluster.Leader.Status.Configuration.Find(outcome.Member)
+                is { Zone: "b", LeaderPriority: -3, IsReadReplica: true, AutoPromote: false }
+        );
     }
 }

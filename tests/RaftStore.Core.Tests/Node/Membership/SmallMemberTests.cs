@@ -38,7 +38,11 @@ public sealed class SmallMemberTests
         Assert.Equal((Large, KvStatus.Done), (Quota, Put("second", 100)));
 
         Restart(learner, Large);
-        _cluster.RunUntil(() => _cluster.Leader.Status.Configuration.IsVoter(learner.Id), "it is promoted", limitMs: 3000);
+        _cluster.RunUntil(
+            () => _cluster.Leader.Status.Configuration.IsVoter(learner.Id),
+            "it is promoted",
+            limitMs: 3000
+        );
         Assert.Empty(_cluster.Leader.Status.SmallMembers);
     }
 
@@ -105,10 +109,11 @@ public sealed class SmallMemberTests
         Assert.Equal((expected, index), (Quota, _cluster.Leader.Status.CommitIndex));
     }
 
-    private KvStatus Put(string key, int bytes) => _cluster.Await(_cluster.Write(_cluster.Leader, key, new string('v', bytes))).Result.Status;
+    private KvStatus Put(string key, int bytes) =>
+        _cluster.Await(_cluster.Write(_cluster.Leader, key, new string('v', bytes))).Result.Status;
 
-    private AdminResult Change(TestNode node, MembershipChange change)
-        => _cluster.Await(node.Replica.ChangeMembershipAsync(change, _cluster.NowMs + 5000)).Result;
+    private AdminResult Change(TestNode node, MembershipChange change) =>
+        _cluster.Await(node.Replica.ChangeMembershipAsync(change, _cluster.NowMs + 5000)).Result;
 
     private void Restart(TestNode node, long quotaBytes)
     {
@@ -119,11 +124,17 @@ public sealed class SmallMemberTests
 
     private TestNode Join(bool autoPromote)
     {
-        Assert.Equal(AdminResult.Done, Change(_cluster.Leader, new LearnerAddition("n4", "peer4:1", "", autoPromote, NodeId.None, Instance: 4)));
+        Assert.Equal(
+            AdminResult.Done,
+            Change(_cluster.Leader, new LearnerAddition("n4", "peer4:1", "", autoPromote, NodeId.None, Instance: 4))
+        );
         TestNode learner = new(_cluster, N4) { JoinedWith = _cluster.Leader.Status.Configuration };
         _cluster.Nodes.Add(learner);
         learner.Start();
-        _cluster.RunUntil(() => _cluster.Leader.Replica.Core.Progress.Any(member => member.IsCaughtUp), "the learner has caught up");
+        _cluster.RunUntil(
+            () => _cluster.Leader.Replica.Core.Progress.Any(member => member.IsCaughtUp),
+            "the learner has caught up"
+        );
         return learner;
     }
 }

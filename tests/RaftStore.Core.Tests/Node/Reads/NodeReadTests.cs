@@ -97,8 +97,12 @@ public sealed class NodeReadTests
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, to, channel, _) => to != follower.Id || channel != PeerChannel.Bulk;
-        ValueTask<RefusalReason>[] waits = [.. new long[] { 4, 2, 3, 5 }.Select(
-            revision => follower.Replica.WaitForRevisionAsync(revision, cluster.NowMs + 20_000))];
+        ValueTask<RefusalReason>[] waits =
+        [
+            .. new long[] { 4, 2, 3, 5 }.Select(revision =>
+                follower.Replica.WaitForRevisionAsync(revision, cluster.NowMs + 20_000)
+            ),
+        ];
         for (int i = 0; i < 3; i++)
         {
             cluster.Commit(cluster.Leader, "a", $"{i}");
@@ -241,9 +245,17 @@ public sealed class NodeReadTests
 
         ClusterView view = cluster.Await(cluster.Followers[0].Replica.DescribeClusterAsync(cluster.NowMs + TimeoutMs));
 
-        Assert.Equal((true, leader.Id, leader.Status.Term, leader.Status.CommitIndex), (view.FromLeader, view.Leader, view.Term, view.CommitIndex));
+        Assert.Equal(
+            (true, leader.Id, leader.Status.Term, leader.Status.CommitIndex),
+            (view.FromLeader, view.Leader, view.Term, view.CommitIndex)
+        );
         Assert.Equal(["n1", "n2", "n3"], view.Members.Select(member => member.Member.Name));
-        Assert.All(view.Members, member => Assert.Equal((leader.Status.CommitIndex, leader.Status.CommitIndex), (member.MatchIndex, member.AppliedIndex)));
+        Assert.All(view.Members, member =>
+            Assert.Equal(
+                (leader.Status.CommitIndex, leader.Status.CommitIndex),
+                (member.MatchIndex, member.AppliedIndex)
+            )
+        );
         Assert.All(view.Members, member => Assert.InRange(member.LastContactMs, 0, 150));
     }
 
@@ -308,5 +320,6 @@ public sealed class NodeReadTests
         Assert.InRange(cluster.NowMs - follower.Status.FreshAsOfMs, 2000, 2400);
     }
 
-    private static ValueTask<RefusalReason> Confirm(TestCluster cluster, TestNode node) => node.Replica.ConfirmReadAsync(cluster.NowMs + TimeoutMs);
+    private static ValueTask<RefusalReason> Confirm(TestCluster cluster, TestNode node) =>
+        node.Replica.ConfirmReadAsync(cluster.NowMs + TimeoutMs);
 }

@@ -16,8 +16,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Recovery;
 
-/// <summary>The last good state of a damaged directory. Entry 1 sets the rules, and each later entry puts a key. The segments begin with the entries 1,
-/// 17 and 32. Source: etcd-io/etcd issue 19601.</summary>
+/// <summary>
+/// The last good state of a damaged directory. Entry 1 sets the rules, and each later entry puts a key. The segments
+/// begin with the entries 1, 17 and 32. Source: etcd-io/etcd issue 19601.
+/// </summary>
 public sealed class DamagedDirectoryTests
 {
     private const int LastIndex = 40;
@@ -37,13 +39,18 @@ public sealed class DamagedDirectoryTests
     public void Record_Damaged_GivesTheStateBeforeIt(int snapshot, int damaged, int last)
     {
         Write(snapshot);
-        string path = _disk.Paths.Single(path => path.EndsWith(".wal") && _disk.Content(path).AsSpan().IndexOf(Key(damaged)) >= 0);
+        string path = _disk.Paths.Single(path =>
+            path.EndsWith(".wal") && _disk.Content(path).AsSpan().IndexOf(Key(damaged)) >= 0
+        );
         _disk.Damage(path, _disk.Content(path).AsSpan().IndexOf(Key(damaged)), [0]);
 
         QuorumLossRecovery state = AssertState(last);
 
         Assert.Contains(path, state.Damage!.Diagnosis);
-        Assert.Equal(Enumerable.Range(last + 2, Math.Max(0, LastIndex - last - 1)), state.Damage.Readable.Select(entry => (int)entry.Id.Index));
+        Assert.Equal(
+            Enumerable.Range(last + 2, Math.Max(0, LastIndex - last - 1)),
+            state.Damage.Readable.Select(entry => (int)entry.Id.Index)
+        );
     }
 
     [Theory]
@@ -79,7 +86,11 @@ public sealed class DamagedDirectoryTests
         if (isZeroed)
         {
             _disk.Damage($"data/wal/{name}", 0, new byte[DoubleBufferedFile.SlotBytes]);
-            _disk.Damage($"data/wal/{name}", DoubleBufferedFile.SlotStrideBytes, new byte[DoubleBufferedFile.SlotBytes]);
+            _disk.Damage(
+                $"data/wal/{name}",
+                DoubleBufferedFile.SlotStrideBytes,
+                new byte[DoubleBufferedFile.SlotBytes]
+            );
         }
         else
         {
@@ -110,7 +121,9 @@ public sealed class DamagedDirectoryTests
         _disk.Damage(_disk.Paths.Single(path => path.EndsWith(".snap")), 600, [0xFF, 0xFE]);
 
         using DataDirectory directory = DataDirectory.Open(_disk, "data");
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => QuorumLossRecovery.Read(_disk, directory));
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+            QuorumLossRecovery.Read(_disk, directory)
+        );
 
         Assert.Contains(".snap", refusal.Path);
         Assert.Contains("restore a backup", refusal.Message);
@@ -140,18 +153,43 @@ public sealed class DamagedDirectoryTests
         directory.WriteIdentity(new NodeIdentity(Cluster, N1, "n1", BootstrapPhase.Formed, members));
         SnapshotStore store = SnapshotStore.Open(_disk, directory.SnapshotPath, Cluster);
         StateReplay replay = new(store, members, maxKeptBytes: 0);
-        using WriteAheadLog log = WriteAheadLog.Open(_disk, directory.WalPath, Cluster, LogDriver.Small, EntryId.Zero, out _);
+        using WriteAheadLog log = WriteAheadLog.Open(
+            _disk,
+            directory.WalPath,
+            Cluster,
+            LogDriver.Small,
+            EntryId.Zero,
+            out _
+        );
         for (int index = 1; index <= LastIndex; index++)
         {
-            ReadOnlyMemory<byte> command = index == 1 ? new UpgradeRulesCommand(RulesVersion.Latest).Encode() : PutCommand.Encode(Key(index), new byte[4100]);
-            EntryBatch batch = EntryBatch.Seal(new EntryId(index, 1), clusterTimeMs: index, EntryKind.Command, [command]);
-            log.Append(new PersistRequest { Token = new PersistToken(index), HardState = new HardState(1, N1), Batches = [batch], CommitIndex = index - 1 });
+            ReadOnlyMemory<byte> command =
+                index == 1
+                    ? new UpgradeRulesCommand(RulesVersion.Latest).Encode()
+                    : PutCommand.Encode(Key(index), new byte[4100]);
+            EntryBatch batch = EntryBatch.Seal(
+                new EntryId(index, 1),
+                clusterTimeMs: index,
+                EntryKind.Command,
+                [command]
+            );
+            log.Append(
+                new PersistRequest
+                {
+                    Token = new PersistToken(index),
+                    HardState = new HardState(1, N1),
+                    Batches = [batch],
+                    CommitIndex = index - 1,
+                }
+            );
             log.Sync();
             replay.Apply(batch);
             if (snapshots.Contains(index))
             {
                 using KvReader reader = replay.Store.OpenReader(ReaderKind.Node)!;
-                using SnapshotFileWriter writer = store.Create(new SnapshotMetadata(batch.Last, index, members, LengthBytes: 0));
+                using SnapshotFileWriter writer = store.Create(
+                    new SnapshotMetadata(batch.Last, index, members, LengthBytes: 0)
+                );
                 reader.WriteSnapshot(writer);
                 writer.Commit();
             }

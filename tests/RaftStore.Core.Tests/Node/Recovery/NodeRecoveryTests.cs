@@ -14,7 +14,8 @@ namespace RaftStore.Node.Tests.Recovery;
 
 public sealed class NodeRecoveryTests
 {
-    // Defect: a start kept the snapshot's state and every batch since then, and a node that filled two thirds of its memory could not start again.
+    // Defect: a start kept the snapshot's state and every batch since then, and a node that filled two thirds of its
+    // memory could not start again.
     [Fact]
     public void Recover_UsedNode_AppliesCommittedEntriesBeforeItRuns()
     {
@@ -34,7 +35,10 @@ public sealed class NodeRecoveryTests
         Assert.InRange(leader.Replica.View!.AppliedIndex, applied - 2, applied);
         Assert.Equal(leader.Replica.View!.AppliedIndex, leader.Replica.Core.AppliedIndex);
         Assert.Equal(leader.Replica.Core.CommitIndex, leader.Replica.Core.AppliedIndex);
-        cluster.RunUntil(() => leader.Replica.View!.AppliedIndex > applied, "the node that started again has caught up");
+        cluster.RunUntil(
+            () => leader.Replica.View!.AppliedIndex > applied,
+            "the node that started again has caught up"
+        );
         cluster.Commit(leader, "k0", "v");
         Assert.NotEqual(hash, leader.Replica.View!.Hash);
     }
@@ -49,16 +53,32 @@ public sealed class NodeRecoveryTests
         ReadOnlyMemory<byte> put = PutCommand.Encode("a"u8, new byte[60]);
         EntryBatch[] batches =
         [
-            EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 10, EntryKind.Command, [new UpgradeRulesCommand(RulesVersion.Latest).Encode()]),
-            EntryBatch.Seal(new EntryId(2, 1), clusterTimeMs: 20, EntryKind.Configuration, [ConfigurationCodec.Encode(grown)]),
+            EntryBatch.Seal(
+                new EntryId(1, 1),
+                clusterTimeMs: 10,
+                EntryKind.Command,
+                [new UpgradeRulesCommand(RulesVersion.Latest).Encode()]
+            ),
+            EntryBatch.Seal(
+                new EntryId(2, 1),
+                clusterTimeMs: 20,
+                EntryKind.Configuration,
+                [ConfigurationCodec.Encode(grown)]
+            ),
             EntryBatch.Seal(new EntryId(3, 2), clusterTimeMs: 30, EntryKind.Command, [put]),
             EntryBatch.Seal(new EntryId(4, 2), clusterTimeMs: 40, EntryKind.Command, [put]),
         ];
-        StateReplay replay = new(SnapshotStore.Open(disk, "snapshots", new ClusterId(7)), initialMembers, maxKeptBytes: batches[2].LengthBytes
-            + batches[3].LengthBytes);
+        StateReplay replay = new(
+            SnapshotStore.Open(disk, "snapshots", new ClusterId(7)),
+            initialMembers,
+            maxKeptBytes: batches[2].LengthBytes + batches[3].LengthBytes
+        );
 
         replay.Apply(batches[0]);
-        Assert.Equal((EntryId.Zero, 0L, initialMembers), (replay.Base, replay.BaseClusterTimeMs, replay.BaseConfiguration));
+        Assert.Equal(
+            (EntryId.Zero, 0L, initialMembers),
+            (replay.Base, replay.BaseClusterTimeMs, replay.BaseConfiguration)
+        );
         Array.ForEach(batches[1..], replay.Apply);
 
         Assert.Equal((new EntryId(2, 1), 20L), (replay.Base, replay.BaseClusterTimeMs));
@@ -75,13 +95,19 @@ public sealed class NodeRecoveryTests
         disk.CreateDirectory("data");
         SnapshotStore snapshots = SnapshotStore.Open(disk, "data/snapshots", new ClusterId(77));
         Configuration members = new([new Member(N1, "n1", "h:1", "u")]);
-        using (SnapshotFileWriter writer = snapshots.Create(new SnapshotMetadata(new EntryId(42, 3), 777, members, LengthBytes: 0)))
+        using (
+            SnapshotFileWriter writer = snapshots.Create(
+                new SnapshotMetadata(new EntryId(42, 3), 777, members, LengthBytes: 0)
+            )
+        )
         {
             BuffersExtensions.Write(writer, new byte[500]);
             writer.Commit();
         }
 
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => NodeRecovery.LoadSnapshot(snapshots, snapshots.Latest!));
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+            NodeRecovery.LoadSnapshot(snapshots, snapshots.Latest!)
+        );
 
         Assert.Equal("data/snapshots/000000000000002a-0000000000000003.snap", refusal.Path);
         Assert.StartsWith(refusal.Path, refusal.Message);

@@ -75,18 +75,56 @@ public sealed class QuorumLossRecoveryTests
         ClusterId id = new(7);
         Member initial = new(N1, "n1", "127.0.0.1:7501", "");
         using DataDirectory directory = DataDirectory.Open(disk, "grown");
-        directory.WriteIdentity(new NodeIdentity(id, initial.Id, initial.Name, BootstrapPhase.Formed, new Configuration([initial])));
-        Configuration grown = new([initial, new Member(N2, "n2", "127.0.0.1:7502", "")], [],
-            [new Member(N3, "n3", "127.0.0.1:7503", "")], NodeId.None);
-        using (WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, id, new WalOptions { SegmentBytes = 64 << 10 }, EntryId.Zero, out _))
+        directory.WriteIdentity(
+            new NodeIdentity(id, initial.Id, initial.Name, BootstrapPhase.Formed, new Configuration([initial]))
+        );
+        Configuration grown = new(
+            [initial, new Member(N2, "n2", "127.0.0.1:7502", "")],
+            [],
+            [new Member(N3, "n3", "127.0.0.1:7503", "")],
+            NodeId.None
+        );
+        using (
+            WriteAheadLog log = WriteAheadLog.Open(
+                disk,
+                directory.WalPath,
+                id,
+                new WalOptions { SegmentBytes = 64 << 10 },
+                EntryId.Zero,
+                out _
+            )
+        )
         {
             EntryBatch[] batches =
             [
-                EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 0, EntryKind.Configuration, [ConfigurationCodec.Encode(grown)]),
-                EntryBatch.Seal(new EntryId(2, 1), clusterTimeMs: 0, EntryKind.Command, [new UpgradeRulesCommand(RulesVersion.Latest).Encode()]),
-                EntryBatch.Seal(new EntryId(3, 1), clusterTimeMs: 5, EntryKind.Command, [PutCommand.Encode("a"u8, "1"u8)]),
+                EntryBatch.Seal(
+                    new EntryId(1, 1),
+                    clusterTimeMs: 0,
+                    EntryKind.Configuration,
+                    [ConfigurationCodec.Encode(grown)]
+                ),
+                EntryBatch.Seal(
+                    new EntryId(2, 1),
+                    clusterTimeMs: 0,
+                    EntryKind.Command,
+                    [new UpgradeRulesCommand(RulesVersion.Latest).Encode()]
+                ),
+                EntryBatch.Seal(
+                    new EntryId(3, 1),
+                    clusterTimeMs: 5,
+                    EntryKind.Command,
+                    [PutCommand.Encode("a"u8, "1"u8)]
+                ),
             ];
-            log.Append(new PersistRequest { Token = new PersistToken(1), HardState = new HardState(1, initial.Id), Batches = batches, CommitIndex = 1 });
+            log.Append(
+                new PersistRequest
+                {
+                    Token = new PersistToken(1),
+                    HardState = new HardState(1, initial.Id),
+                    Batches = batches,
+                    CommitIndex = 1,
+                }
+            );
             log.Sync();
         }
 
@@ -94,7 +132,10 @@ public sealed class QuorumLossRecoveryTests
 
         Assert.Equal(["n1", "n2", "n3"], state.Members.Members.Select(member => member.Name));
         Assert.False(state.Members.IsSoleVoter(initial.Id));
-        Assert.Equal((new EntryId(3, 1), 1L, 1L, 2L), (state.Last, state.CommitIndex, state.CommittedRevision, state.Store.Current.Revision));
+        Assert.Equal(
+            (new EntryId(3, 1), 1L, 1L, 2L),
+            (state.Last, state.CommitIndex, state.CommittedRevision, state.Store.Current.Revision)
+        );
     }
 
     [Fact]
@@ -106,11 +147,16 @@ public sealed class QuorumLossRecoveryTests
         Assert.Throws<DataDirectoryException>(() => QuorumLossRecovery.Read(disk, directory));
     }
 
-    private static string[] Contents(MemoryFileSystem disk) => [.. disk.Paths.Where(path => !path.EndsWith("LOCK")).Select(path =>
-    {
-        using IFile file = disk.Open(path, FileOpenMode.Read);
-        byte[] bytes = new byte[file.LengthBytes];
-        file.Read(0, bytes);
-        return $"{path} {Convert.ToHexString(SHA256.HashData(bytes))}";
-    })];
+    private static string[] Contents(MemoryFileSystem disk) =>
+        [
+            .. disk
+                .Paths.Where(path => !path.EndsWith("LOCK"))
+                .Select(path =>
+                {
+                    using IFile file = disk.Open(path, FileOpenMode.Read);
+                    byte[] bytes = new byte[file.LengthBytes];
+                    file.Read(0, bytes);
+                    return $"{path} {Convert.ToHexString(SHA256.HashData(bytes))}";
+                }),
+        ];
 }

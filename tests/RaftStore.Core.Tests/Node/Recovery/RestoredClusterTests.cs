@@ -25,7 +25,10 @@ public sealed class RestoredClusterTests
 
         using DataDirectory directory = DataDirectory.Open(disk, Path);
         NodeIdentity identity = directory.Identity!;
-        Assert.Equal((plan.Cluster, N1, "r1", BootstrapPhase.Formed), (identity.Cluster, identity.Node, identity.Name, identity.State));
+        Assert.Equal(
+            (plan.Cluster, N1, "r1", BootstrapPhase.Formed),
+            (identity.Cluster, identity.Node, identity.Name, identity.State)
+        );
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, new WalOptions(), nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
         KvView view = recovered.Start.Store.Current;
@@ -70,8 +73,8 @@ public sealed class RestoredClusterTests
     [InlineData(2, 5L, 7L)]
     [InlineData(2, long.MaxValue, null)]
     [InlineData(long.MaxValue, null, null)]
-    public void Above_Bump_IsExactOrRefused(long last, long? bump, long? expected)
-        => Assert.Equal(expected, RevisionBump.Above(last, unixTimeMs: 0, bump));
+    public void Above_Bump_IsExactOrRefused(long last, long? bump, long? expected) =>
+        Assert.Equal(expected, RevisionBump.Above(last, unixTimeMs: 0, bump));
 
     [Fact]
     public void RestoredCluster_DirectoryOfANode_IsRefused()
@@ -80,8 +83,11 @@ public sealed class RestoredClusterTests
         RestoredCluster plan = RestoredCluster.Create(ClusterId.None, "r1", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!;
         plan.Write(disk, Path, Store(3), term: 1);
 
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
-            () => RestoredCluster.Create(ClusterId.None, "r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!.Write(disk, Path, Store(3), term: 1));
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+            RestoredCluster
+                .Create(ClusterId.None, "r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!
+                .Write(disk, Path, Store(3), term: 1)
+        );
 
         Assert.Contains("r1", refusal.Message);
         Assert.NotEqual(ClusterId.None, plan.Cluster);
@@ -92,7 +98,13 @@ public sealed class RestoredClusterTests
     {
         ClusterId source = new(0x99AE_2A20_9134_E3C9);
 
-        ClusterId[] ids = [source, .. Enumerable.Range(0, 2).Select(_ => RestoredCluster.Create(source, "r1", "127.0.0.1:7500", (3, 4), 0)!.Cluster)];
+        ClusterId[] ids =
+        [
+            source,
+            .. Enumerable
+                .Range(0, 2)
+                .Select(_ => RestoredCluster.Create(source, "r1", "127.0.0.1:7500", (3, 4), 0)!.Cluster),
+        ];
 
         Assert.Distinct(ids);
         Assert.All(ids, id => Assert.StartsWith("99ae2a20", id.ToString()));

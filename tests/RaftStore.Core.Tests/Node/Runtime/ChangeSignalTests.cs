@@ -36,8 +36,9 @@ public sealed class ChangeSignalTests
         TestNode node = cluster.RunUntilLeader();
         int checks = 0;
 
-        Task<bool> waiting = node.Replica.WaitUntilAsync(
-            () => ++checks > 1 || cluster.Await(cluster.Write(node, "a", "1")).Certainty != WriteCertainty.Applied);
+        Task<bool> waiting = node.Replica.WaitUntilAsync(() =>
+            ++checks > 1 || cluster.Await(cluster.Write(node, "a", "1")).Certainty != WriteCertainty.Applied
+        );
 
         Assert.True(await waiting.WaitAsync(Deadline));
         Assert.Equal(2, checks);
@@ -50,7 +51,10 @@ public sealed class ChangeSignalTests
         cluster.RunUntilLeader();
         cluster.Run(5000);
         int checks = 0;
-        Task<bool>[] waiting = [.. cluster.Nodes.Select(node => node.Replica.WaitUntilAsync(() => Interlocked.Increment(ref checks) < 0))];
+        Task<bool>[] waiting =
+        [
+            .. cluster.Nodes.Select(node => node.Replica.WaitUntilAsync(() => Interlocked.Increment(ref checks) < 0)),
+        ];
 
         cluster.Run(10_000);
         cluster.Nodes.ForEach(node => node.Replica.BeginShutdown());
@@ -64,7 +68,11 @@ public sealed class ChangeSignalTests
     {
         TestNode node = new TestCluster(1).RunUntilLeader();
         using CancellationTokenSource caller = new();
-        Task<bool> cancelled = node.Replica.WaitUntilAsync(() => false, isBackground: true, cancellationToken: caller.Token);
+        Task<bool> cancelled = node.Replica.WaitUntilAsync(
+            () => false,
+            isBackground: true,
+            cancellationToken: caller.Token
+        );
 
         await caller.CancelAsync();
 

@@ -17,16 +17,19 @@ public sealed class HeldAcknowledgementTests
     private readonly TestCluster _cluster = new(3);
     private readonly List<AppendEntriesResponse> _acknowledged = [];
 
-    public HeldAcknowledgementTests() => _cluster.Filter = (from, to, channel, frame) =>
-    {
-        Assert.Null(new FrameDecoder(TestCluster.ClusterId, to).TryDecode(from, channel, frame, out Message? message));
-        if (message is AppendEntriesResponse { Success: true } response)
+    public HeldAcknowledgementTests() =>
+        _cluster.Filter = (from, to, channel, frame) =>
         {
-            _acknowledged.Add(response);
-        }
+            Assert.Null(
+                new FrameDecoder(TestCluster.ClusterId, to).TryDecode(from, channel, frame, out Message? message)
+            );
+            if (message is AppendEntriesResponse { Success: true } response)
+            {
+                _acknowledged.Add(response);
+            }
 
-        return true;
-    };
+            return true;
+        };
 
     // The simulator's seed 30427: the entries were durable, but a leader of a later term had already replaced them.
     [Fact]
@@ -63,9 +66,20 @@ public sealed class HeldAcknowledgementTests
 
     private void Append(Replica follower, NodeId leader, params EntryId[] entries)
     {
-        EntryBatch[] batches = [.. entries.Select(
-            entry => EntryBatch.Seal(entry, clusterTimeMs: 0, EntryKind.Command, [PutCommand.Encode("key"u8, "value"u8)]))];
-        AppendEntries append = new(leader, _cluster[2].Id, entries[^1].Term, EntryId.Zero, [.. batches], LeaderCommit: 0);
+        EntryBatch[] batches =
+        [
+            .. entries.Select(entry =>
+                EntryBatch.Seal(entry, clusterTimeMs: 0, EntryKind.Command, [PutCommand.Encode("key"u8, "value"u8)])
+            ),
+        ];
+        AppendEntries append = new(
+            leader,
+            _cluster[2].Id,
+            entries[^1].Term,
+            EntryId.Zero,
+            [.. batches],
+            LeaderCommit: 0
+        );
         PeerFrame frame = MessageEncoder.Encode(TestCluster.ClusterId, append, out PeerChannel channel);
         Assert.Null(follower.Receive(leader, channel, FrameSamples.Bytes(frame)));
         follower.RunOnce(_cluster.NowMs);

@@ -43,8 +43,21 @@ public sealed class HookTests
         RecordingObserver observer = new();
         TestCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 50_000);
         TestNode leader = cluster.RunUntilLeader();
-        AuthAccount ada = new("ada", IsToken: false, Number: 10, Secret: "", SecretRevision: 0, ExpiresMs: 0, Roles: []);
-        cluster.Await(leader.Replica.WriteAsync(new AuthChange(0, IsEnabled: false) { Puts = [ada] }.Encode(), cluster.NowMs + 60_000));
+        AuthAccount ada = new(
+            "ada",
+            IsToken: false,
+            Number: 10,
+            Secret: "",
+            SecretRevision: 0,
+            ExpiresMs: 0,
+            Roles: []
+        );
+        cluster.Await(
+            leader.Replica.WriteAsync(
+                new AuthChange(0, IsEnabled: false) { Puts = [ada] }.Encode(),
+                cluster.NowMs + 60_000
+            )
+        );
         for (int i = 0; i < 30; i++)
         {
             cluster.Commit(leader, $"k{i}", "1");
@@ -66,7 +79,10 @@ public sealed class HookTests
         Assert.Equal(WriteCertainty.Unknown, cluster.Await(cluster.Write(old, "a", "1")).Certainty);
 
         cluster.Heal();
-        cluster.RunUntil(() => old.Status.AppliedIndex == cluster.LeaderOrNull?.Status.AppliedIndex, "the old leader catches up");
+        cluster.RunUntil(
+            () => old.Status.AppliedIndex == cluster.LeaderOrNull?.Status.AppliedIndex,
+            "the old leader catches up"
+        );
         cluster.Run(100);
 
         Assert.Empty(observer.Commits);
@@ -112,7 +128,8 @@ public sealed class HookTests
         Assert.Equal(0, await tuning.NextSampleAsync(_ => true));
     }
 
-    // Defect: only connections counted. So the many requests of one gRPC connection ran without SCHED_BATCH, and took about 15 % more CPU time.
+    // Defect: only connections counted. So the many requests of one gRPC connection ran without SCHED_BATCH, and took
+    // about 15 % more CPU time.
     [Fact]
     public async Task Tuning_RequestsWait_CountAsClientsUntilTheyEnd()
     {
@@ -122,7 +139,14 @@ public sealed class HookTests
         ThreadedCluster.Machine leader = await cluster.LeaderAsync().WaitAsync(Limit);
         leader.Runtime!.LogStallMs = 600_000;
 
-        Task[] writes = [.. Enumerable.Range(0, 8).Select(_ => leader.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 600_000).AsTask())];
+        Task[] writes =
+        [
+            .. Enumerable
+                .Range(0, 8)
+                .Select(_ =>
+                    leader.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 600_000).AsTask()
+                ),
+        ];
 
         Assert.Equal(8, await tuning.NextSampleAsync(clients => clients >= 8));
         leader.Runtime.LogStallMs = 0;
@@ -140,6 +164,7 @@ public sealed class HookTests
 
         public void OnLoadSampled(int activeClients) => _samples.Writer.TryWrite(activeClients);
 
-        public Task<int> NextSampleAsync(Func<int, bool> matches) => _samples.Reader.ReadAllAsync().FirstAsync(matches).AsTask().WaitAsync(Limit);
+        public Task<int> NextSampleAsync(Func<int, bool> matches) =>
+            _samples.Reader.ReadAllAsync().FirstAsync(matches).AsTask().WaitAsync(Limit);
     }
 }

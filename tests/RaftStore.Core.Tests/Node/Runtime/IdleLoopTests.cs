@@ -21,33 +21,43 @@ public sealed class IdleLoopTests
     }
 
     [Fact]
-    public void Election_LeaderSilent_StartsAtTheSameTick() => AssertSameDuration(cluster =>
-    {
-        TestNode old = cluster.Leader;
-        old.IsPaused = true;
-        cluster.RunUntil(() => cluster.Nodes.Exists(node => node.Status.Term > old.Status.Term), "a new term begins");
-    });
+    public void Election_LeaderSilent_StartsAtTheSameTick() =>
+        AssertSameDuration(cluster =>
+        {
+            TestNode old = cluster.Leader;
+            old.IsPaused = true;
+            cluster.RunUntil(
+                () => cluster.Nodes.Exists(node => node.Status.Term > old.Status.Term),
+                "a new term begins"
+            );
+        });
 
     [Fact]
-    public void Leader_FollowersSilent_StepsDownAtTheSameTick() => AssertSameDuration(cluster =>
-    {
-        TestNode old = cluster.Leader;
-        cluster.Isolate(old);
-        cluster.RunUntil(() => old.Status.Leader.IsNone, "the leader steps down");
-    });
+    public void Leader_FollowersSilent_StepsDownAtTheSameTick() =>
+        AssertSameDuration(cluster =>
+        {
+            TestNode old = cluster.Leader;
+            cluster.Isolate(old);
+            cluster.RunUntil(() => old.Status.Leader.IsNone, "the leader steps down");
+        });
 
     [Fact]
-    public void Lease_NotRenewed_EndsAtTheSameTick() => AssertSameDuration(cluster =>
-    {
-        Replica leader = cluster.Leader.Replica;
-        cluster.Await(leader.WriteAsync(new GrantLeaseCommand(0, 2345).Encode(), cluster.NowMs + TestCluster.WriteTimeoutMs));
-        Assert.True(leader.Store!.HasExpiringLeases);
-        cluster.RunUntil(() => !leader.Store.HasExpiringLeases, "the lease ends");
-    });
+    public void Lease_NotRenewed_EndsAtTheSameTick() =>
+        AssertSameDuration(cluster =>
+        {
+            Replica leader = cluster.Leader.Replica;
+            cluster.Await(
+                leader.WriteAsync(new GrantLeaseCommand(0, 2345).Encode(), cluster.NowMs + TestCluster.WriteTimeoutMs)
+            );
+            Assert.True(leader.Store!.HasExpiringLeases);
+            cluster.RunUntil(() => !leader.Store.HasExpiringLeases, "the lease ends");
+        });
 
     [Fact]
-    public void WaitForRevision_NeverReached_TimesOutAtTheSameTick() => AssertSameDuration(
-        cluster => cluster.Await(cluster.Followers[0].Replica.WaitForRevisionAsync(1000, cluster.NowMs + 1234)));
+    public void WaitForRevision_NeverReached_TimesOutAtTheSameTick() =>
+        AssertSameDuration(cluster =>
+            cluster.Await(cluster.Followers[0].Replica.WaitForRevisionAsync(1000, cluster.NowMs + 1234))
+        );
 
     [Fact]
     public void Follower_PausedBeyondItsSleep_KeepsItsLeader()
@@ -64,7 +74,8 @@ public sealed class IdleLoopTests
         Assert.Equal((term, cluster.Leader.Id), (follower.Status.Term, follower.Status.Leader));
     }
 
-    private static void AssertSameDuration(Action<TestCluster> scenario) => Assert.Equal(Measure(scenario, sleeps: false), Measure(scenario, sleeps: true));
+    private static void AssertSameDuration(Action<TestCluster> scenario) =>
+        Assert.Equal(Measure(scenario, sleeps: false), Measure(scenario, sleeps: true));
 
     private static long Measure(Action<TestCluster> scenario, bool sleeps)
     {

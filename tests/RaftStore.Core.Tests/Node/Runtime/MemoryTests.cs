@@ -13,7 +13,12 @@ public sealed class MemoryTests
     public void Quota_FollowsTheSmallestVoter_AndDoesNotRiseWhileThatIsAway()
     {
         long smallest = 1 << 20;
-        TestCluster cluster = new(3, options => options with { MemoryQuotaBytes = options.Raft.Id.Value == 3 ? smallest : 9 << 20 });
+        TestCluster cluster = new(3, options =>
+            options with
+            {
+                MemoryQuotaBytes = options.Raft.Id.Value == 3 ? smallest : 9 << 20,
+            }
+        );
         RunUntilQuota(1 << 20);
 
         cluster[3].Kill();
@@ -26,8 +31,11 @@ public sealed class MemoryTests
         cluster[3].Start();
         RunUntilQuota(9 << 20);
 
-        void RunUntilQuota(long bytes)
-            => cluster.RunUntil(() => cluster.Nodes.All(node => node.Replica.View?.Limits.EffectiveQuotaBytes == bytes), "all have the quota");
+        void RunUntilQuota(long bytes) =>
+            cluster.RunUntil(
+                () => cluster.Nodes.All(node => node.Replica.View?.Limits.EffectiveQuotaBytes == bytes),
+                "all have the quota"
+            );
     }
 
     [Theory]
@@ -52,7 +60,12 @@ public sealed class MemoryTests
                 reader.Dispose();
             }
 
-            Assert.Equal(KvStatus.Done, cluster.Await(write) is { Certainty: WriteCertainty.Applied } outcome ? outcome.Result.Status : KvStatus.TooLarge);
+            Assert.Equal(
+                KvStatus.Done,
+                cluster.Await(write) is { Certainty: WriteCertainty.Applied } outcome
+                    ? outcome.Result.Status
+                    : KvStatus.TooLarge
+            );
         }
 
         Assert.InRange(node.Replica.StoreMemoryBytes, 0, 2 << 20);

@@ -17,15 +17,25 @@ public sealed class NodeCapacityTests
         TestCluster cluster = new(3, segmentBytes: 256 << 10);
         cluster.RunUntilLeader();
         Fullness.Fill(cluster, freeBytes: 200 << 10);
-        Assert.All(Enumerable.Range(0, 50),
-            i => Assert.Equal(RefusalReason.None, Do(cluster, DeleteCommand.Encode(Encoding.ASCII.GetBytes($"full{i}"))).Reason));
+        Assert.All(Enumerable.Range(0, 50), i =>
+            Assert.Equal(
+                RefusalReason.None,
+                Do(cluster, DeleteCommand.Encode(Encoding.ASCII.GetBytes($"full{i}"))).Reason
+            )
+        );
 
         DeleteAllAndCompact(cluster);
 
-        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "a snapshot of what is left gives the log back");
+        cluster.RunUntil(
+            () => cluster.Nodes.All(node => node.Status.HasLogSpace),
+            "a snapshot of what is left gives the log back"
+        );
         cluster.Run(500);
         cluster.Commit(cluster.Leader, "after", new string('x', 4000));
-        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex), "everybody has it");
+        cluster.RunUntil(
+            () => cluster.Nodes.All(node => node.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex),
+            "everybody has it"
+        );
     }
 
     [Fact]
@@ -39,7 +49,11 @@ public sealed class NodeCapacityTests
         for (int i = 0; i < 150; i++)
         {
             WriteOutcome outcome = cluster.Await(cluster.Write(cluster.Followers[0], $"k{i}", new string('x', 4000)));
-            Assert.True(outcome.Certainty == WriteCertainty.Applied || outcome.Reason is RefusalReason.NoLeader or RefusalReason.Overloaded, $"{outcome}");
+            Assert.True(
+                outcome.Certainty == WriteCertainty.Applied
+                    || outcome.Reason is RefusalReason.NoLeader or RefusalReason.Overloaded,
+                $"{outcome}"
+            );
         }
 
         cluster.RunUntilReplaced(full);
@@ -59,10 +73,18 @@ public sealed class NodeCapacityTests
         {
             TestNode leader = cluster.Leader;
             cluster.Commit(leader, "a", "1");
-            cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.Leader == leader.Id && node.Status.AppliedIndex == leader.Status.AppliedIndex),
-                "everybody follows");
+            cluster.RunUntil(
+                () =>
+                    cluster.Nodes.All(node =>
+                        node.Status.Leader == leader.Id && node.Status.AppliedIndex == leader.Status.AppliedIndex
+                    ),
+                "everybody follows"
+            );
             cluster.Isolate(leader);
-            cluster.RunUntil(() => cluster.Nodes.Any(node => node != leader && node.Status.Role == RaftRole.Leader), "another leader");
+            cluster.RunUntil(
+                () => cluster.Nodes.Any(node => node != leader && node.Status.Role == RaftRole.Leader),
+                "another leader"
+            );
             Assert.NotEqual(RaftRole.Leader, low.Status.Role);
             cluster.Heal();
             cluster.RunUntil(() => leader.Status.Role != RaftRole.Leader, "the old leader follows");
@@ -108,7 +130,10 @@ public sealed class NodeCapacityTests
         cluster.Run(2000);
 
         DeleteAllAndCompact(cluster);
-        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "a snapshot of what is left gives the log back");
+        cluster.RunUntil(
+            () => cluster.Nodes.All(node => node.Status.HasLogSpace),
+            "a snapshot of what is left gives the log back"
+        );
     }
 
     // Defect: the log grew until no snapshot fitted next to it. After that, only deleting nearly everything helped.
@@ -145,20 +170,27 @@ public sealed class NodeCapacityTests
     [InlineData(9)]
     public void FullDisks_SnapshotsSlowerThanWrites_AQuarterDeletedIsEnough(int freeMiB)
     {
-        TestCluster cluster = new(3, options => new NodeOptions
-        {
-            Cluster = options.Cluster,
-            Raft = options.Raft,
-            LogReserveBytes = options.LogReserveBytes,
-            SnapshotLogBytes = 256 << 10
-        }, segmentBytes: 256 << 10, keptBytes: 1 << 30);
+        TestCluster cluster = new(
+            3,
+            options => new NodeOptions
+            {
+                Cluster = options.Cluster,
+                Raft = options.Raft,
+                LogReserveBytes = options.LogReserveBytes,
+                SnapshotLogBytes = 256 << 10,
+            },
+            segmentBytes: 256 << 10,
+            keptBytes: 1 << 30
+        );
         cluster.RunUntilLeader();
         Assert.All(cluster.Nodes, node => node.Disk.CapacityBytes = node.Disk.UsedBytes + (freeMiB << 20));
         int count = 0;
-        for (int refused = 0; refused < 20;)
+        for (int refused = 0; refused < 20; )
         {
             Assert.All(cluster.Nodes, node => node.IsWorkerStalled = refused == 0 && count % 200 != 0);
-            bool isDone = cluster.Await(cluster.Write(cluster.Nodes[0], $"k{count:D4}", new string('x', 4000))).Reason == RefusalReason.None;
+            bool isDone =
+                cluster.Await(cluster.Write(cluster.Nodes[0], $"k{count:D4}", new string('x', 4000))).Reason
+                == RefusalReason.None;
             count += isDone ? 1 : 0;
             refused = isDone ? 0 : refused + 1;
             cluster.Run(isDone ? 20 : 1000);
@@ -166,9 +198,15 @@ public sealed class NodeCapacityTests
 
         KeyRange oldest = new("k"u8.ToArray(), Encoding.ASCII.GetBytes($"k{count / 4:D4}"));
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
-        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+        Assert.Equal(
+            KvStatus.Done,
+            Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status
+        );
 
-        cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), $"space after {count} writes and a quarter deleted");
+        cluster.RunUntil(
+            () => cluster.Nodes.All(node => node.Status.HasLogSpace),
+            $"space after {count} writes and a quarter deleted"
+        );
         cluster.Run(100);
         cluster.Commit(cluster.Nodes[0], "after", new string('x', 4000));
     }
@@ -180,16 +218,23 @@ public sealed class NodeCapacityTests
     public void DeadMember_LogKeptForIt_FillsNoDisk(long capacityBytes)
     {
         TestCluster cluster = new(
-            3, options => new NodeOptions
+            3,
+            options => new NodeOptions
             {
                 Cluster = options.Cluster,
                 Raft = options.Raft,
                 LogReserveBytes = options.LogReserveBytes,
-                SnapshotLogBytes = 256 << 10
+                SnapshotLogBytes = 256 << 10,
             },
-            segmentBytes: 256 << 10, keptBytes: 1 << 30);
+            segmentBytes: 256 << 10,
+            keptBytes: 1 << 30
+        );
         cluster.RunUntilLeader();
-        KvSettingChange[] shortHistory = [new(SettingNamed("historyRevisionsMin"), 10), new(SettingNamed("historyAge"), 1000)];
+        KvSettingChange[] shortHistory =
+        [
+            new(SettingNamed("historyRevisionsMin"), 10),
+            new(SettingNamed("historyAge"), 1000),
+        ];
         Assert.Equal(KvStatus.Done, Do(cluster, SettingsCommand.Encode(shortHistory)).Result.Status);
         cluster.Followers[0].Kill();
         foreach (TestNode node in cluster.Nodes)
@@ -209,7 +254,11 @@ public sealed class NodeCapacityTests
     [Fact]
     public void Member_WithoutSpaceForTheSnapshot_GetsASmallerOneAfterDeletions()
     {
-        TestCluster cluster = new(3, options => WithShortWindow(options, snapshotLogBytes: 256 << 10), segmentBytes: 256 << 10);
+        TestCluster cluster = new(
+            3,
+            options => WithShortWindow(options, snapshotLogBytes: 256 << 10),
+            segmentBytes: 256 << 10
+        );
         TestNode leader = cluster.RunUntilLeader();
         TestNode away = cluster.Followers[0];
         cluster.Isolate(away);
@@ -221,11 +270,17 @@ public sealed class NodeCapacityTests
 
         away.Disk.CapacityBytes = away.Disk.UsedBytes + (1 << 20);
         cluster.Heal();
-        cluster.RunUntil(() => away.Status.DiskShortage is { NeededBytes: > 3_000_000 }, "it says how much the leader's snapshot needs");
+        cluster.RunUntil(
+            () => away.Status.DiskShortage is { NeededBytes: > 3_000_000 },
+            "it says how much the leader's snapshot needs"
+        );
 
         DeleteAllAndCompact(cluster);
 
-        cluster.RunUntil(() => away.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && away.Status.HasLogSpace, "it has caught up");
+        cluster.RunUntil(
+            () => away.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && away.Status.HasLogSpace,
+            "it has caught up"
+        );
     }
 
     // Defect: the history of one key filled the disk, and puts failed until somebody compacted.
@@ -244,7 +299,10 @@ public sealed class NodeCapacityTests
         for (int i = 0; i < 1200; i++)
         {
             WriteOutcome outcome = Do(cluster, put);
-            Assert.True(outcome is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done }, $"write {i}: {outcome}");
+            Assert.True(
+                outcome is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done },
+                $"write {i}: {outcome}"
+            );
             cluster.Run(40);
         }
 
@@ -252,7 +310,8 @@ public sealed class NodeCapacityTests
         Assert.InRange(leader.Replica.View.HistoryBytes, 500 << 10, 3 << 20);
     }
 
-    // Defect: the segments that a log always keeps counted as room for the state. So history filled the rest, and was never compacted.
+    // Defect: the segments that a log always keeps counted as room for the state. So history filled the rest, and was
+    // never compacted.
     [Theory]
     [InlineData(1200)]
     [InlineData(900)]
@@ -274,7 +333,8 @@ public sealed class NodeCapacityTests
         }
     }
 
-    // With one full disk of three, puts still work. With no free space at all, they would not work after a compaction either.
+    // With one full disk of three, puts still work. With no free space at all, they would not work after a compaction
+    // either.
     [Theory]
     [InlineData(3, 256 << 10)]
     [InlineData(1, 0)]
@@ -319,7 +379,10 @@ public sealed class NodeCapacityTests
         cluster.Followers[1].Kill();
         small.Disk.CapacityBytes = small.Disk.UsedBytes + (256 << 10);
 
-        cluster.RunUntil(() => cluster.Leader.Replica.View!.CompactedRevision > 0 && small.Status.HasLogSpace, "the small disk has space again");
+        cluster.RunUntil(
+            () => cluster.Leader.Replica.View!.CompactedRevision > 0 && small.Status.HasLogSpace,
+            "the small disk has space again"
+        );
     }
 
     [Fact]
@@ -356,13 +419,21 @@ public sealed class NodeCapacityTests
     }
 
     // As in production, the entries in flight to a follower fit into the reserve.
-    private static NodeOptions WithShortWindow(NodeOptions options) => WithShortWindow(options, options.SnapshotLogBytes);
+    private static NodeOptions WithShortWindow(NodeOptions options) =>
+        WithShortWindow(options, options.SnapshotLogBytes);
 
-    private static NodeOptions WithShortWindow(NodeOptions options, long snapshotLogBytes) => options with
-    {
-        SnapshotLogBytes = snapshotLogBytes,
-        Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxInflightBytes = 32 << 10, CatchUpBytes = 64 << 10 },
-    };
+    private static NodeOptions WithShortWindow(NodeOptions options, long snapshotLogBytes) =>
+        options with
+        {
+            SnapshotLogBytes = snapshotLogBytes,
+            Raft = new RaftOptions
+            {
+                Id = options.Raft.Id,
+                Seed = options.Raft.Seed,
+                MaxInflightBytes = 32 << 10,
+                CatchUpBytes = 64 << 10,
+            },
+        };
 
     private static KvSetting SettingNamed(string name) => KvSetting.All.Single(setting => setting.Name == name);
 
@@ -383,8 +454,12 @@ public sealed class NodeCapacityTests
     private static void DeleteAllAndCompact(TestCluster cluster)
     {
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
-        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+        Assert.Equal(
+            KvStatus.Done,
+            Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status
+        );
     }
 
-    private static WriteOutcome Do(TestCluster cluster, byte[] command) => cluster.Await(cluster.Leader.Replica.WriteAsync(command, cluster.NowMs + 5000));
+    private static WriteOutcome Do(TestCluster cluster, byte[] command) =>
+        cluster.Await(cluster.Leader.Replica.WriteAsync(command, cluster.NowMs + 5000));
 }

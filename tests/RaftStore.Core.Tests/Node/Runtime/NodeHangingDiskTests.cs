@@ -3,7 +3,9 @@ using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests.Runtime;
 
-/// <summary>One node's disk hangs while its network works: what a majority has on disk is applied and acknowledged without it.</summary>
+/// <summary>
+/// One node's disk hangs while its network works: what a majority has on disk is applied and acknowledged without it.
+/// </summary>
 public sealed class NodeHangingDiskTests
 {
     [Fact]
@@ -33,7 +35,10 @@ public sealed class NodeHangingDiskTests
         {
             string value = $"{i}";
             cluster.Commit(follower, "a", value);
-            Assert.Equal(RefusalReason.None, cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs)));
+            Assert.Equal(
+                RefusalReason.None,
+                cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs))
+            );
             Assert.Equal(value, follower.Get("a"));
         }
 
@@ -44,11 +49,15 @@ public sealed class NodeHangingDiskTests
         follower.Start();
         Assert.Null(follower.Get("a"));
         follower.IsDiskStalled = false;
-        Assert.Equal(RefusalReason.None, cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs)));
+        Assert.Equal(
+            RefusalReason.None,
+            cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs))
+        );
         Assert.Equal("400", follower.Get("a"));
     }
 
-    // Defect: the leader then waited for an acknowledgement before it sent anything more, but the acknowledgement had to wait for the disk.
+    // Defect: the leader then waited for an acknowledgement before it sent anything more, but the acknowledgement had
+    // to wait for the disk.
     [Fact]
     public void Follower_DiskHangsAndEntriesAreLost_ServesReads()
     {
@@ -63,7 +72,10 @@ public sealed class NodeHangingDiskTests
             cluster.Filter = null;
             cluster.Commit(cluster.Leader, "a", $"{i}");
 
-            Assert.Equal(RefusalReason.None, cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs)));
+            Assert.Equal(
+                RefusalReason.None,
+                cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs))
+            );
             Assert.Equal(($"{i}", $"{i}"), (follower.Get("lost"), follower.Get("a")));
         }
     }
@@ -75,7 +87,10 @@ public sealed class NodeHangingDiskTests
         TestCluster cluster = new(1, NodeLimitsTests.WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
-        ValueTask<WriteOutcome>[] writes = [.. Enumerable.Range(0, 10).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900)))];
+        ValueTask<WriteOutcome>[] writes =
+        [
+            .. Enumerable.Range(0, 10).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900))),
+        ];
 
         cluster.Run(2 * TestCluster.WriteTimeoutMs);
 

@@ -17,9 +17,14 @@ public sealed class NodeLimitsTests
         TestCluster cluster = new(1, options => With(options, maxWaiters: 10));
         TestNode node = cluster.RunUntilLeader();
 
-        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 12).Select(i => cluster.Write(node, $"k{i}", "v"))];
+        List<ValueTask<WriteOutcome>> writes =
+        [
+            .. Enumerable.Range(0, 12).Select(i => cluster.Write(node, $"k{i}", "v")),
+        ];
 
-        Assert.All(writes[10..], write => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write))));
+        Assert.All(writes[10..], write =>
+            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write)))
+        );
         Assert.All(writes[..10], write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
         Assert.Equal(0, node.Replica.Waiters);
         cluster.Commit(node, "again", "v");
@@ -59,15 +64,22 @@ public sealed class NodeLimitsTests
         TestNode leader = cluster.RunUntilLeader();
         IReadOnlyList<TestNode> followers = cluster.Followers;
         Assert.All(followers, follower => follower.IsDiskStalled = true);
-        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 8).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900)))];
+        List<ValueTask<WriteOutcome>> writes =
+        [
+            .. Enumerable.Range(0, 8).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900))),
+        ];
         cluster.Settle();
 
         List<ValueTask<WriteOutcome>> refused = [.. writes.Where(write => write.IsCompleted)];
         Assert.Equal(4, refused.Count);
-        Assert.All(refused, write => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write))));
+        Assert.All(refused, write =>
+            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write)))
+        );
 
         Assert.All(followers, follower => follower.IsDiskStalled = false);
-        Assert.All(writes.Except(refused), write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
+        Assert.All(writes.Except(refused), write =>
+            Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty)
+        );
         cluster.Commit(leader, "again", new string('x', 900));
     }
 
@@ -80,7 +92,11 @@ public sealed class NodeLimitsTests
         leader.IsDiskStalled = true;
         int applied = 0;
         WriteOutcome outcome;
-        while ((outcome = cluster.Await(cluster.Write(leader, "k", new string('x', 900)))).Certainty == WriteCertainty.Applied && applied < 100)
+        while (
+            (outcome = cluster.Await(cluster.Write(leader, "k", new string('x', 900)))).Certainty
+                == WriteCertainty.Applied
+            && applied < 100
+        )
         {
             applied++;
         }
@@ -101,22 +117,39 @@ public sealed class NodeLimitsTests
         cluster.Run(500);
         cluster.Isolate(alone);
 
-        Task<WriteOutcome>[] writes = [.. Enumerable.Range(0, 12).Select(i => cluster.Write(alone, $"k{i}", new string('x', 900)).AsTask())];
+        Task<WriteOutcome>[] writes =
+        [
+            .. Enumerable.Range(0, 12).Select(i => cluster.Write(alone, $"k{i}", new string('x', 900)).AsTask()),
+        ];
         cluster.Run(300);
 
         Assert.Equal(RaftRole.Leader, alone.Status.Role);
         Assert.InRange(alone.Status.UnappliedBytes, 3 * 900, 4000);
-        Assert.True(SpinWait.SpinUntil(() => writes.Count(write => write.IsCompleted) == 8, TimeSpan.FromMinutes(1)), "eight writes are refused");
-        Assert.All(writes.Where(write => write.IsCompleted), write => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(write.Result)));
+        Assert.True(
+            SpinWait.SpinUntil(() => writes.Count(write => write.IsCompleted) == 8, TimeSpan.FromMinutes(1)),
+            "eight writes are refused"
+        );
+        Assert.All(writes.Where(write => write.IsCompleted), write =>
+            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(write.Result))
+        );
 
         // The others elect a leader. What only this node appended is removed, along with its share of the counter.
-        cluster.RunUntil(() => cluster.Nodes.Any(node => node != alone && node.Status.Role == RaftRole.Leader), "another leader");
+        cluster.RunUntil(
+            () => cluster.Nodes.Any(node => node != alone && node.Status.Role == RaftRole.Leader),
+            "another leader"
+        );
         TestNode next = cluster.Nodes.Single(node => node != alone && node.Status.Role == RaftRole.Leader);
         cluster.Commit(next, "meanwhile", "v");
         cluster.Heal();
         cluster.RunUntil(() => alone.Replica.Waiters == 0, "every caller is told");
-        Assert.True(SpinWait.SpinUntil(() => Array.TrueForAll(writes, write => write.IsCompleted), TimeSpan.FromMinutes(1)), "every caller has heard it");
-        cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Status.AppliedIndex == next.Status.CommitIndex), "every node has applied everything");
+        Assert.True(
+            SpinWait.SpinUntil(() => Array.TrueForAll(writes, write => write.IsCompleted), TimeSpan.FromMinutes(1)),
+            "every caller has heard it"
+        );
+        cluster.RunUntil(
+            () => cluster.Nodes.TrueForAll(node => node.Status.AppliedIndex == next.Status.CommitIndex),
+            "every node has applied everything"
+        );
         cluster.Run(500);
         Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.UnappliedBytes));
         cluster.Commit(alone, "again", new string('x', 900));
@@ -128,7 +161,10 @@ public sealed class NodeLimitsTests
         TestCluster cluster = new(3, options => With(options, maxInputBytes: 1000));
         TestNode leader = cluster.RunUntilLeader();
         leader.IsPaused = true;
-        List<ValueTask<WriteOutcome>> writes = [.. cluster.Followers.Select(follower => cluster.Write(follower, "a", new string('x', 800)))];
+        List<ValueTask<WriteOutcome>> writes =
+        [
+            .. cluster.Followers.Select(follower => cluster.Write(follower, "a", new string('x', 800))),
+        ];
 
         // Both reach the leader's queue before its event loop runs, and there is room for one.
         cluster.Settle();
@@ -157,7 +193,10 @@ public sealed class NodeLimitsTests
         cluster.Isolate(leader);
         cluster.RunUntilReplaced(leader);
         cluster.Heal();
-        cluster.RunUntil(() => leader.Status.Term > term && leader.Status.Leader == cluster.Leader.Id, "the full node follows");
+        cluster.RunUntil(
+            () => leader.Status.Term > term && leader.Status.Leader == cluster.Leader.Id,
+            "the full node follows"
+        );
 
         Fullness.End(cluster);
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "space again");
@@ -178,15 +217,34 @@ public sealed class NodeLimitsTests
 
         Assert.All(cluster.Nodes, node => node.Replica.ReportMemory(isLow: true));
 
-        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.LowOnMemory), Ends(cluster.Await(cluster.Write(leader, "b", "2"))));
-        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.LowOnMemory), Ends(cluster.Await(cluster.Write(follower, "b", "2"))));
+        Assert.Equal(
+            (WriteCertainty.NotApplied, RefusalReason.LowOnMemory),
+            Ends(cluster.Await(cluster.Write(leader, "b", "2")))
+        );
+        Assert.Equal(
+            (WriteCertainty.NotApplied, RefusalReason.LowOnMemory),
+            Ends(cluster.Await(cluster.Write(follower, "b", "2")))
+        );
         Assert.False(leader.Status.HasMemory);
         Assert.Equal(2, leader.Replica.Counters.RefusedWrites);
         Assert.Equal(RefusalReason.None, cluster.Await(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000)));
-        byte[][] freeSpace = [DeleteCommand.Encode("a"u8), DeleteRangeCommand.Encode(default), CompactCommand.Encode(1),
-            SettingsCommand.Encode([new KvSettingChange(KvSetting.All[0], 1 << 20)])];
-        Assert.All(freeSpace, command => Assert.Equal(KvStatus.Done, cluster.Await(leader.Replica.WriteAsync(command, cluster.NowMs + 1000)).Result.Status));
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(follower.Replica.WriteAsync(DeleteCommand.Encode("a"u8), cluster.NowMs + 1000)).Certainty);
+        byte[][] freeSpace =
+        [
+            DeleteCommand.Encode("a"u8),
+            DeleteRangeCommand.Encode(default),
+            CompactCommand.Encode(1),
+            SettingsCommand.Encode([new KvSettingChange(KvSetting.All[0], 1 << 20)]),
+        ];
+        Assert.All(freeSpace, command =>
+            Assert.Equal(
+                KvStatus.Done,
+                cluster.Await(leader.Replica.WriteAsync(command, cluster.NowMs + 1000)).Result.Status
+            )
+        );
+        Assert.Equal(
+            WriteCertainty.Applied,
+            cluster.Await(follower.Replica.WriteAsync(DeleteCommand.Encode("a"u8), cluster.NowMs + 1000)).Certainty
+        );
         cluster.Run(10_000);
         Assert.Equal((leader, term), (cluster.Leader, leader.Status.Term));
         Assert.Null(leader.Get("b"));
@@ -215,18 +273,27 @@ public sealed class NodeLimitsTests
     public void Write_ManyWithLittleSpace_KeepsTheReserve()
     {
         // As in production, the reserve covers the rest of a segment that a batch does not fit into.
-        TestCluster cluster = new(1, options => new NodeOptions { Cluster = options.Cluster, Raft = options.Raft, LogReserveBytes = 384 << 10 });
+        TestCluster cluster = new(1, options => new NodeOptions
+        {
+            Cluster = options.Cluster,
+            Raft = options.Raft,
+            LogReserveBytes = 384 << 10,
+        });
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = node.Disk.UsedBytes;
 
         // Far more than fits, all in one iteration. What fits is written, and the log's thread never runs out of space.
-        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 900).Select(i => cluster.Write(node, $"k{i}", new string('x', 4000)))];
+        List<ValueTask<WriteOutcome>> writes =
+        [
+            .. Enumerable.Range(0, 900).Select(i => cluster.Write(node, $"k{i}", new string('x', 4000))),
+        ];
         cluster.Run(6000);
 
         List<WriteOutcome> outcomes = [.. writes.Select(TestCluster.Result)];
         Assert.InRange(outcomes.Count(outcome => outcome.Certainty == WriteCertainty.Applied), 300, 450);
-        Assert.All(outcomes.Where(outcome => outcome.Certainty != WriteCertainty.Applied),
-            outcome => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(outcome)));
+        Assert.All(outcomes.Where(outcome => outcome.Certainty != WriteCertainty.Applied), outcome =>
+            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(outcome))
+        );
         Assert.True(node.Log.ReservedBytes >= 64 << 10, $"{node.Log.ReservedBytes} bytes are left");
     }
 
@@ -237,7 +304,10 @@ public sealed class NodeLimitsTests
         TestNode node = cluster.RunUntilLeader();
 
         // Each iteration writes more than the mebibyte that the next segment gains meanwhile.
-        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 60).Select(i => cluster.Write(node, $"k{i}", new string('x', 500_000)))];
+        List<ValueTask<WriteOutcome>> writes =
+        [
+            .. Enumerable.Range(0, 60).Select(i => cluster.Write(node, $"k{i}", new string('x', 500_000))),
+        ];
         bool hadSpace = true;
         cluster.RunUntil(
             () =>
@@ -245,7 +315,8 @@ public sealed class NodeLimitsTests
                 hadSpace &= node.Status.HasLogSpace;
                 return node.Replica.Waiters == 0;
             },
-            "every write has ended");
+            "every write has ended"
+        );
 
         Assert.True(hadSpace);
         Assert.All(writes, write => Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty));
@@ -299,8 +370,14 @@ public sealed class NodeLimitsTests
 
         leader.Replica.BeginShutdown();
 
-        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.ShuttingDown), Ends(TestCluster.Result(cluster.Write(leader, "b", "2"))));
-        Assert.Equal(RefusalReason.ShuttingDown, TestCluster.Result(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000)));
+        Assert.Equal(
+            (WriteCertainty.NotApplied, RefusalReason.ShuttingDown),
+            Ends(TestCluster.Result(cluster.Write(leader, "b", "2")))
+        );
+        Assert.Equal(
+            RefusalReason.ShuttingDown,
+            TestCluster.Result(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000))
+        );
         Assert.Equal(WriteCertainty.Applied, cluster.Await(before).Certainty);
     }
 
@@ -328,9 +405,19 @@ public sealed class NodeLimitsTests
         TestNode follower = cluster.Followers[0];
         follower.IsPaused = true;
         byte[] large = Codec.FrameSamples.Bytes(
-            RaftStore.Node.Codec.MessageEncoder.Encode(TestCluster.ClusterId,
-            new AppendEntries(leader.Id, follower.Id, 1, EntryId.Zero, [EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, [new byte[8 << 20]])], 0),
-            out _));
+            RaftStore.Node.Codec.MessageEncoder.Encode(
+                TestCluster.ClusterId,
+                new AppendEntries(
+                    leader.Id,
+                    follower.Id,
+                    1,
+                    EntryId.Zero,
+                    [EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, [new byte[8 << 20]])],
+                    0
+                ),
+                out _
+            )
+        );
 
         for (int i = 0; i < 12; i++)
         {
@@ -358,14 +445,24 @@ public sealed class NodeLimitsTests
         Assert.Equal(1, leader.Replica.Counters.FramesRefused);
     }
 
-    private static (WriteCertainty Certainty, RefusalReason Reason) Ends(WriteOutcome outcome) => (outcome.Certainty, outcome.Reason);
+    private static (WriteCertainty Certainty, RefusalReason Reason) Ends(WriteOutcome outcome) =>
+        (outcome.Certainty, outcome.Reason);
 
     internal static NodeOptions WithFewUnappliedBytes(NodeOptions options) =>
-        With(options) with { Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 } };
+        With(options) with
+        {
+            Raft = new RaftOptions
+            {
+                Id = options.Raft.Id,
+                Seed = options.Raft.Seed,
+                MaxUnappliedBytes = 4000,
+            },
+        };
 
-    internal static NodeOptions With(NodeOptions options, int maxWaiters = 1000, long maxInputBytes = 1 << 20) => options with
-    {
-        MaxWaiters = maxWaiters,
-        MaxInputBytes = maxInputBytes,
-    };
+    internal static NodeOptions With(NodeOptions options, int maxWaiters = 1000, long maxInputBytes = 1 << 20) =>
+        options with
+        {
+            MaxWaiters = maxWaiters,
+            MaxInputBytes = maxInputBytes,
+        };
 }

@@ -30,7 +30,10 @@ public sealed class NodeRuntimeTests
             Replica replica = cluster.Machines[client % 3].Replica;
             for (int i = 0; i < 50; i++)
             {
-                WriteOutcome outcome = await replica.WriteAsync(TestCluster.Put($"c{client}", $"{i}"), NodeClock.SystemMs + 30_000);
+                WriteOutcome outcome = await replica.WriteAsync(
+                    TestCluster.Put($"c{client}", $"{i}"),
+                    NodeClock.SystemMs + 30_000
+                );
                 threads.TryAdd(Thread.CurrentThread.Name ?? "", true);
                 Assert.Equal(WriteCertainty.Applied, outcome.Certainty);
                 Assert.Equal(i + 1, outcome.Result.Version);
@@ -57,7 +60,11 @@ public sealed class NodeRuntimeTests
         int onLoop = 0;
         for (int i = 0; i < 200; i++)
         {
-            await replica.WriteAsync(TestCluster.Put("k", $"{i}"), NodeClock.SystemMs + 30_000, ContinuationThread.EventLoop);
+            await replica.WriteAsync(
+                TestCluster.Put("k", $"{i}"),
+                NodeClock.SystemMs + 30_000,
+                ContinuationThread.EventLoop
+            );
             onLoop += NodeRuntime.IsEventLoopThread ? 1 : 0;
             await Task.Yield();
         }
@@ -73,7 +80,10 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         for (int i = 0; i < 20; i++)
         {
-            Assert.Equal(WriteCertainty.Applied, (await machine.Replica.WriteAsync(TestCluster.Put($"k{i}", "v"), NodeClock.SystemMs + 30_000)).Certainty);
+            Assert.Equal(
+                WriteCertainty.Applied,
+                (await machine.Replica.WriteAsync(TestCluster.Put($"k{i}", "v"), NodeClock.SystemMs + 30_000)).Certainty
+            );
         }
 
         machine.Stop(1000);
@@ -90,7 +100,9 @@ public sealed class NodeRuntimeTests
         using ThreadedCluster cluster = new(3);
         ThreadedCluster.Machine lonely = cluster.Machines[0];
         lonely.Start();
-        Task<WriteOutcome> write = lonely.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
+        Task<WriteOutcome> write = lonely
+            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .AsTask();
         Task<RefusalReason> read = lonely.Replica.ConfirmReadAsync(NodeClock.SystemMs + 60_000).AsTask();
 
         lonely.Runtime!.Stop(50);
@@ -98,8 +110,15 @@ public sealed class NodeRuntimeTests
         WriteOutcome outcome = await write.WaitAsync(Limit);
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.ShuttingDown), (outcome.Certainty, outcome.Reason));
         Assert.Equal(RefusalReason.ShuttingDown, await read.WaitAsync(Limit));
-        Assert.Equal(RefusalReason.ShuttingDown, (await lonely.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Reason);
-        Assert.False((await lonely.Replica.DescribeClusterAsync(NodeClock.SystemMs + 60_000).AsTask().WaitAsync(Limit)).FromLeader);
+        Assert.Equal(
+            RefusalReason.ShuttingDown,
+            (await lonely.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Reason
+        );
+        Assert.False(
+            (
+                await lonely.Replica.DescribeClusterAsync(NodeClock.SystemMs + 60_000).AsTask().WaitAsync(Limit)
+            ).FromLeader
+        );
     }
 
     [Fact]
@@ -112,14 +131,24 @@ public sealed class NodeRuntimeTests
             other.Stop(0);
         }
 
-        Task<WriteOutcome> write = leader.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
-        Assert.True(SpinWait.SpinUntil(() => leader.Replica.Counters.Proposals > 0 || leader.Replica.Status.Role != RaftRole.Leader, Limit));
+        Task<WriteOutcome> write = leader
+            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .AsTask();
+        Assert.True(
+            SpinWait.SpinUntil(
+                () => leader.Replica.Counters.Proposals > 0 || leader.Replica.Status.Role != RaftRole.Leader,
+                Limit
+            )
+        );
         bool wasProposed = leader.Replica.Counters.Proposals > 0;
 
         leader.Runtime!.Stop(20);
 
         WriteOutcome outcome = await write.WaitAsync(Limit);
-        Assert.Equal((wasProposed ? WriteCertainty.Unknown : WriteCertainty.NotApplied, RefusalReason.ShuttingDown), (outcome.Certainty, outcome.Reason));
+        Assert.Equal(
+            (wasProposed ? WriteCertainty.Unknown : WriteCertainty.NotApplied, RefusalReason.ShuttingDown),
+            (outcome.Certainty, outcome.Reason)
+        );
     }
 
     [Fact]
@@ -129,14 +158,17 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         machine.Disk.BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, 5, "input/output error");
 
-        Task<WriteOutcome> write = machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
+        Task<WriteOutcome> write = machine
+            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .AsTask();
 
         Assert.True(machine.HasFailed.Wait(Limit));
         StorageIoException failure = Assert.IsType<StorageIoException>(Assert.Single(machine.Failures));
         Assert.Equal("fdatasync", failure.Operation);
         machine.Stop(1000);
 
-        // The write may have an error as its outcome: the sync of the leader's first entries can fail before the write is queued.
+        // The write may have an error as its outcome: the sync of the leader's first entries can fail before the write
+        // is queued.
         Assert.False(write.IsCompleted && (await write).Certainty == WriteCertainty.Applied);
         Assert.Single(machine.Failures);
     }
@@ -154,7 +186,9 @@ public sealed class NodeRuntimeTests
         machine.Start();
 
         Assert.True(machine.HasFailed.Wait(Limit));
-        Assert.IsType<UnknownCommandException>(Assert.IsType<ApplyException>(Assert.Single(machine.Failures)).InnerException);
+        Assert.IsType<UnknownCommandException>(
+            Assert.IsType<ApplyException>(Assert.Single(machine.Failures)).InnerException
+        );
     }
 
     [Fact]
@@ -163,9 +197,14 @@ public sealed class NodeRuntimeTests
         using ThreadedCluster cluster = Started(1);
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
 
-        await Assert.ThrowsAsync<ArgumentException>(async () => await machine.Replica.WriteAsync(new byte[] { 0xEE, 0xEE }, NodeClock.SystemMs + 60_000));
+        await Assert.ThrowsAsync<ArgumentException>(async () =>
+            await machine.Replica.WriteAsync(new byte[] { 0xEE, 0xEE }, NodeClock.SystemMs + 60_000)
+        );
 
-        Assert.Equal(WriteCertainty.Applied, (await machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Certainty);
+        Assert.Equal(
+            WriteCertainty.Applied,
+            (await machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Certainty
+        );
         Assert.Empty(machine.Failures);
     }
 
@@ -186,7 +225,9 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         machine.Runtime!.LogStallMs = 600_000;
 
-        Task<WriteOutcome> write = machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
+        Task<WriteOutcome> write = machine
+            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .AsTask();
 
         Assert.Equal(RefusalReason.None, await machine.Replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
         Assert.False(write.IsCompleted);
@@ -201,7 +242,9 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         machine.Runtime!.LogStallMs = 600_000;
         long before = machine.Replica.Status.DurableIndex;
-        Task<WriteOutcome> write = machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
+        Task<WriteOutcome> write = machine
+            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .AsTask();
         Assert.Equal(RefusalReason.None, await machine.Replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
 
         machine.Stop(0);
@@ -220,7 +263,9 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         TaskCompletionSource syncsMayFinish = new();
         machine.Disk.BeforeSync = _ => syncsMayFinish.Task.Wait();
-        Task<WriteOutcome> write = machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000).AsTask();
+        Task<WriteOutcome> write = machine
+            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .AsTask();
         Assert.True(SpinWait.SpinUntil(() => machine.Replica.Counters.Proposals > 0, Limit));
 
         Assert.False(await Task.Run(() => machine.Runtime!.Stop(0)).WaitAsync(Limit));
@@ -243,10 +288,21 @@ public sealed class NodeRuntimeTests
     private static void AppendUncommitted(MemoryFileSystem disk, byte[] command)
     {
         using DataDirectory directory = DataDirectory.Open(disk, "data");
-        using WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, TestCluster.ClusterId, new WalOptions { SegmentBytes = 4 << 20 },
-            EntryId.Zero, out RecoveredLog found);
+        using WriteAheadLog log = WriteAheadLog.Open(
+            disk,
+            directory.WalPath,
+            TestCluster.ClusterId,
+            new WalOptions { SegmentBytes = 4 << 20 },
+            EntryId.Zero,
+            out RecoveredLog found
+        );
         long last = found.Batches.Count > 0 ? found.Batches[^1].LastIndex : 0;
-        EntryBatch batch = EntryBatch.Seal(new EntryId(last + 1, found.HardState.Term), clusterTimeMs: 0, EntryKind.Command, [command]);
+        EntryBatch batch = EntryBatch.Seal(
+            new EntryId(last + 1, found.HardState.Term),
+            clusterTimeMs: 0,
+            EntryKind.Command,
+            [command]
+        );
         log.Append(new PersistRequest { Token = new PersistToken(1), Batches = [batch] });
         log.Sync();
     }
@@ -255,6 +311,13 @@ public sealed class NodeRuntimeTests
     {
         MemoryFileSystem disk = new();
         disk.CreateDirectory("wal");
-        return WriteAheadLog.Open(disk, "wal", TestCluster.ClusterId, new WalOptions { SegmentBytes = 64 << 10 }, EntryId.Zero, out _);
+        return WriteAheadLog.Open(
+            disk,
+            "wal",
+            TestCluster.ClusterId,
+            new WalOptions { SegmentBytes = 64 << 10 },
+            EntryId.Zero,
+            out _
+        );
     }
 }

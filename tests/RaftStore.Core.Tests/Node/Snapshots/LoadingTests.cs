@@ -7,7 +7,8 @@ namespace RaftStore.Node.Tests.Snapshots;
 /// <summary>A node has no state while it loads a snapshot, because memory holds only one.</summary>
 public sealed class LoadingTests
 {
-    // Defect: the snapshot's state was loaded next to the old one, and a follower that filled two thirds of its memory died.
+    // Defect: the snapshot's state was loaded next to the old one, and a follower that filled two thirds of its memory
+    // died.
     [Fact]
     public void Loading_ASnapshot_StartsOnceTheOldStateIsFreed()
     {
@@ -17,16 +18,24 @@ public sealed class LoadingTests
         Assert.Null(behind.Replica.View);
         Assert.Equal(cluster.Leader.Status.SnapshotIndex, behind.Status.Loading!.LastIncluded.Index);
         Assert.Equal(RefusalReason.Loading, cluster.Await(cluster.Read(behind)));
-        Assert.Equal(RefusalReason.Loading, cluster.Await(behind.Replica.WaitForRevisionAsync(1, cluster.NowMs + 5000)));
-        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Loading), cluster.Await(cluster.Write(behind, "a", "1")) is var write
-            ? (write.Certainty, write.Reason) : default);
+        Assert.Equal(
+            RefusalReason.Loading,
+            cluster.Await(behind.Replica.WaitForRevisionAsync(1, cluster.NowMs + 5000))
+        );
+        Assert.Equal(
+            (WriteCertainty.NotApplied, RefusalReason.Loading),
+            cluster.Await(cluster.Write(behind, "a", "1")) is var write ? (write.Certainty, write.Reason) : default
+        );
         ValueTask<CapturedState?> capture = behind.Replica.CaptureAsync();
         cluster.RunUntil(() => capture.IsCompleted, "it responds");
         captured = TestCluster.Result(capture);
         Assert.Null(captured);
 
         behind.IsWorkerStalled = false;
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && behind.Replica.View is not null, "the follower catches up");
+        cluster.RunUntil(
+            () => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && behind.Replica.View is not null,
+            "the follower catches up"
+        );
         Assert.Null(behind.Status.Loading);
         cluster.AssertHasLeadersState(behind);
         cluster.Commit(behind, "a", "1");
@@ -96,9 +105,7 @@ public sealed class LoadingTests
 
         DataDirectoryException damage = Assert.Throws<DataDirectoryException>(() =>
         {
-            while (behind.Replica.SnapshotWorker.RunOnce(nowMs: 0))
-            {
-            }
+            while (behind.Replica.SnapshotWorker.RunOnce(nowMs: 0)) { }
         });
 
         Assert.Equal(path, damage.Path);

@@ -29,12 +29,19 @@ public sealed class NewMemberTests
 
         foreach (int offset in Enumerable.Range(0, other.Data.Length).Where(offset => offset % 8192 == 0))
         {
-            InstallSnapshot chunk = other with { OffsetBytes = offset, Data = other.Data[offset..Math.Min(offset + 8192, other.Data.Length)] };
+            InstallSnapshot chunk = other with
+            {
+                OffsetBytes = offset,
+                Data = other.Data[offset..Math.Min(offset + 8192, other.Data.Length)],
+            };
             WholeSnapshot.Receive(cluster, empty, new StoreChunkJob(chunk));
         }
 
         AssertCatchesUp(cluster, empty);
-        Assert.Equal((other.Snapshot.LastIncluded.Index, 0), (empty.Status.SnapshotIndex, empty.Replica.Counters.SnapshotsRefused));
+        Assert.Equal(
+            (other.Snapshot.LastIncluded.Index, 0),
+            (empty.Status.SnapshotIndex, empty.Replica.Counters.SnapshotsRefused)
+        );
     }
 
     [Fact]
@@ -50,7 +57,8 @@ public sealed class NewMemberTests
         }
     }
 
-    // The leader checks its own file only after a complete transfer, so the member must not start again at the first bad byte.
+    // The leader checks its own file only after a complete transfer, so the member must not start again at the first
+    // bad byte.
     [Theory]
     [InlineData(30)]
     [InlineData(10_000)]
@@ -108,14 +116,23 @@ public sealed class NewMemberTests
     {
         cluster.Filter = null;
         cluster.Heal();
-        cluster.RunUntil(() => node.Replica.View?.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the member catches up");
+        cluster.RunUntil(
+            () => node.Replica.View?.AppliedIndex == cluster.Leader.Status.AppliedIndex,
+            "the member catches up"
+        );
         cluster.AssertHasLeadersState(node);
     }
 
-    /// <summary>Two nodes whose snapshot has several blocks, and a third that was stopped before the first entry.</summary>
+    /// <summary>
+    /// Two nodes whose snapshot has several blocks, and a third that was stopped before the first entry.
+    /// </summary>
     private static TestCluster Filled(out TestNode empty, long bytesPerSecond = 64 << 20)
     {
-        TestCluster cluster = new(3, options => NodeSnapshotTests.Small(options) with { SnapshotBytesPerSecond = bytesPerSecond }, segmentBytes: 64 << 10);
+        TestCluster cluster = new(
+            3,
+            options => NodeSnapshotTests.Small(options) with { SnapshotBytesPerSecond = bytesPerSecond },
+            segmentBytes: 64 << 10
+        );
         empty = cluster[3];
         empty.Kill();
         NodeSnapshotTests.Fill(cluster, cluster.RunUntilLeader(), 200);

@@ -26,14 +26,20 @@ public sealed class NodeSnapshotTests
     public void Snapshot_DueOnAllVoters_IsTakenInTurns()
     {
         // At this rate, each snapshot takes more than a second.
-        TestCluster cluster = new(3, options => Small(options) with { SnapshotBytesPerSecond = 128 << 10 }, segmentBytes: 64 << 10);
+        TestCluster cluster = new(
+            3,
+            options => Small(options) with { SnapshotBytesPerSecond = 128 << 10 },
+            segmentBytes: 64 << 10
+        );
         Fill(cluster, cluster.RunUntilLeader(), 40);
 
         foreach (uint id in (uint[])[1, 2, 3])
         {
             cluster.RunUntil(() => cluster[id].Status.SnapshotIndex > 0, $"node {id} takes a snapshot");
             cluster.Run(100);
-            Assert.All(cluster.Nodes.Where(node => node.Id.Value > id), node => Assert.Equal(0, node.Status.SnapshotIndex));
+            Assert.All(cluster.Nodes.Where(node => node.Id.Value > id), node =>
+                Assert.Equal(0, node.Status.SnapshotIndex)
+            );
         }
     }
 
@@ -63,7 +69,11 @@ public sealed class NodeSnapshotTests
 
         // The state doubles between two snapshots. Going by the files' lengths, there would be a dozen.
         Assert.InRange(node.Replica.Counters.SnapshotsTaken, 3, 5);
-        Assert.InRange(SnapshotStore.OpenReadOnly(node.Disk, "data/snapshots", TestCluster.ClusterId).Latest!.Metadata.LengthBytes, 1, 64 << 10);
+        Assert.InRange(
+            SnapshotStore.OpenReadOnly(node.Disk, "data/snapshots", TestCluster.ClusterId).Latest!.Metadata.LengthBytes,
+            1,
+            64 << 10
+        );
     }
 
     [Fact]
@@ -80,7 +90,10 @@ public sealed class NodeSnapshotTests
         cluster.RunUntilLeader();
 
         Assert.True(node.Status.SnapshotIndex > 0);
-        Assert.Equal((revision, 101, "1"), (node.Replica.View!.Revision, node.Replica.View!.KeyCount, node.Get("last")));
+        Assert.Equal(
+            (revision, 101, "1"),
+            (node.Replica.View!.Revision, node.Replica.View!.KeyCount, node.Get("last"))
+        );
     }
 
     [Fact]
@@ -104,9 +117,15 @@ public sealed class NodeSnapshotTests
             cluster.RunUntilLeader();
         }
 
-        Assert.Equal(RefusalReason.None, cluster.Await(cluster.Nodes[0].Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        Assert.Equal(
+            RefusalReason.None,
+            cluster.Await(cluster.Nodes[0].Replica.ConfirmReadAsync(cluster.NowMs + 5000))
+        );
         Assert.Equal(160, cluster.Nodes[0].Replica.View!.KeyCount);
-        cluster.RunUntil(() => cluster.Nodes.Select(node => node.Replica.View!.Hash).Distinct().Count() == 1, "equal states");
+        cluster.RunUntil(
+            () => cluster.Nodes.Select(node => node.Replica.View!.Hash).Distinct().Count() == 1,
+            "equal states"
+        );
     }
 
     [Fact]
@@ -153,7 +172,9 @@ public sealed class NodeSnapshotTests
         foreach (TestNode asked in new[] { cluster.Leader, other })
         {
             ClusterView view = cluster.Await(asked.Replica.DescribeClusterAsync(cluster.NowMs + 5000));
-            SnapshotTransfer transfer = Assert.NotNull(view.Members.Single(member => member.Member.Id == behind.Id).Snapshot);
+            SnapshotTransfer transfer = Assert.NotNull(
+                view.Members.Single(member => member.Member.Id == behind.Id).Snapshot
+            );
             Assert.InRange(transfer.HeldBytes, 1, transfer.LengthBytes - 1);
             Assert.Null(view.Members.Single(member => member.Member.Id == other.Id).Snapshot);
         }
@@ -161,7 +182,9 @@ public sealed class NodeSnapshotTests
         cluster.Filter = null;
         cluster.RunUntilCaughtUp(behind);
         cluster.Run(1000);
-        Assert.All(cluster.Await(cluster.Leader.Replica.DescribeClusterAsync(cluster.NowMs + 5000)).Members, member => Assert.Null(member.Snapshot));
+        Assert.All(cluster.Await(cluster.Leader.Replica.DescribeClusterAsync(cluster.NowMs + 5000)).Members, member =>
+            Assert.Null(member.Snapshot)
+        );
     }
 
     [Fact]
@@ -217,7 +240,10 @@ public sealed class NodeSnapshotTests
         cluster.RunUntil(() => chunks >= 6, "some chunks");
 
         first.Kill();
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && behind.Status.AppliedIndex == next.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntil(
+            () => cluster.LeaderOrNull is TestNode next && behind.Status.AppliedIndex == next.Status.AppliedIndex,
+            "the follower catches up"
+        );
 
         cluster.AssertHasLeadersState(behind);
     }
@@ -340,7 +366,10 @@ public sealed class NodeSnapshotTests
         byte[] whole = Tampering.FlipBitOfSnapshot(leader.Disk, path);
 
         cluster.Filter = null;
-        cluster.RunUntil(() => behind.Replica.Counters.SnapshotsRefused > 1, "what is sent is refused, and asked for again");
+        cluster.RunUntil(
+            () => behind.Replica.Counters.SnapshotsRefused > 1,
+            "what is sent is refused, and asked for again"
+        );
         Assert.Equal((before, leader.Id), (behind.Status.AppliedIndex, behind.Status.RefusedSnapshot!.Sender));
         Assert.DoesNotContain(behind.Disk.Paths, path => path.EndsWith(".snap"));
 
@@ -386,11 +415,21 @@ public sealed class NodeSnapshotTests
         cluster.Isolate(behind);
         Fill(cluster, cluster.Leader, 200);
         cluster.Run(100);
-        Assert.True(cluster.Leader.Status.FirstIndex > behind.Status.AppliedIndex + 1, "the window still reaches back to the follower");
+        Assert.True(
+            cluster.Leader.Status.FirstIndex > behind.Status.AppliedIndex + 1,
+            "the window still reaches back to the follower"
+        );
         return cluster;
     }
 
-    internal static void Fill(TestCluster cluster, TestNode node, int count, int keys = int.MaxValue, int valueBytes = 4096, string prefix = "k")
+    internal static void Fill(
+        TestCluster cluster,
+        TestNode node,
+        int count,
+        int keys = int.MaxValue,
+        int valueBytes = 4096,
+        string prefix = "k"
+    )
     {
         for (int i = 0; i < count; i++)
         {
@@ -400,13 +439,20 @@ public sealed class NodeSnapshotTests
     }
 
     /// <summary>A value that does not compress, so that a snapshot is as long as its values.</summary>
-    internal static string ValueOf(int seed, int valueBytes) => new(new Random(seed).GetItems<char>("abcdefghijklmnopqrstuvwxyz", valueBytes));
+    internal static string ValueOf(int seed, int valueBytes) =>
+        new(new Random(seed).GetItems<char>("abcdefghijklmnopqrstuvwxyz", valueBytes));
 
-    internal static NodeOptions Small(NodeOptions options) => options with
-    {
-        Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, CatchUpBytes = 64 << 10 },
-        LogReserveBytes = 16 << 10,
-        SnapshotLogBytes = 128 << 10,
-        SnapshotChunkBytes = 8 << 10,
-    };
+    internal static NodeOptions Small(NodeOptions options) =>
+        options with
+        {
+            Raft = new RaftOptions
+            {
+                Id = options.Raft.Id,
+                Seed = options.Raft.Seed,
+                CatchUpBytes = 64 << 10,
+            },
+            LogReserveBytes = 16 << 10,
+            SnapshotLogBytes = 128 << 10,
+            SnapshotChunkBytes = 8 << 10,
+        };
 }

@@ -6,19 +6,25 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;
 
-/// <summary>A new leader may send its snapshot after the previous leader's was received but before it is loaded.</summary>
+/// <summary>
+/// A new leader may send its snapshot after the previous leader's was received but before it is loaded.
+/// </summary>
 public sealed class SecondSnapshotTests
 {
-    // Defect: the second snapshot became the newest on the disk, and the node stopped when it was told to load the first.
+    // Defect: the second snapshot became the newest on the disk, and the node stopped when it was told to load the
+    // first.
     [Fact]
     public void SecondSnapshot_ReceivedBeforeTheFirstIsLoaded_IsLoadedAfterIt()
     {
         TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         cluster.Heal();
-        cluster.CreepUntil(() => SnapshotStore.OpenReadOnly(behind.Disk, "data/snapshots", TestCluster.ClusterId).Latest is not null);
+        cluster.CreepUntil(() =>
+            SnapshotStore.OpenReadOnly(behind.Disk, "data/snapshots", TestCluster.ClusterId).Latest is not null
+        );
         Assert.Null(behind.Status.Loading);
 
-        // The event loop passed it on while the worker was checking the first. It has not heard about the first, and is now delayed.
+        // The event loop passed it on while the worker was checking the first. It has not heard about the first, and is
+        // now delayed.
         behind.IsPaused = true;
         WholeSnapshot.Receive(cluster, behind, new StoreChunkJob(Next(cluster)));
         behind.IsPaused = false;
@@ -50,7 +56,9 @@ public sealed class SecondSnapshotTests
 
         // All of it, and the request that its sender asks after a silence.
         behind.Replica.SnapshotWorker.Enqueue(new StoreChunkJob(second));
-        behind.Replica.SnapshotWorker.Enqueue(new StoreChunkJob(second with { OffsetBytes = length - 1, Data = second.Data[^1..] }));
+        behind.Replica.SnapshotWorker.Enqueue(
+            new StoreChunkJob(second with { OffsetBytes = length - 1, Data = second.Data[^1..] })
+        );
         behind.IsPaused = false;
         cluster.CreepUntil(() => responses.Count > 0);
 
@@ -59,8 +67,8 @@ public sealed class SecondSnapshotTests
         AssertCatchesUp(cluster, behind);
     }
 
-    // Defect: in one iteration the event loop heard that the first was loaded and the second had arrived, dropped the first one's state, and then announced it
-    // to others.
+    // Defect: in one iteration the event loop heard that the first was loaded and the second had arrived, dropped the
+    // first one's state, and then announced it to others.
     [Fact]
     public void SecondSnapshot_ReceivedBeforeTheFirstIsInstalled_IsLoadedAfterIt()
     {
@@ -94,7 +102,10 @@ public sealed class SecondSnapshotTests
 
     private static void AssertCatchesUp(TestCluster cluster, TestNode behind)
     {
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && behind.Replica.View is not null, "the follower catches up");
+        cluster.RunUntil(
+            () => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && behind.Replica.View is not null,
+            "the follower catches up"
+        );
         cluster.AssertHasLeadersState(behind);
     }
 

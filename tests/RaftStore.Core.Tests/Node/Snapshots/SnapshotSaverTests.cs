@@ -10,8 +10,8 @@ namespace RaftStore.Node.Tests.Snapshots;
 
 public sealed class SnapshotSaverTests
 {
-    // Defect: if a wait took longer than planned, the extra time was lost. On a busy machine, a snapshot took ten times as long as its rate allows.
-    // Values of 50 kB are compressed, and count with their full length.
+    // Defect: if a wait took longer than planned, the extra time was lost. On a busy machine, a snapshot took ten times
+    // as long as its rate allows. Values of 50 kB are compressed, and count with their full length.
     [Theory]
     [InlineData(0, 100_000)]
     [InlineData(25, 100_000)]
@@ -29,7 +29,10 @@ public sealed class SnapshotSaverTests
         SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.InitialMembers, LengthBytes: 0);
         long nowMs = 1000;
         int waits = 0;
-        SnapshotSaver saver = new(SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId), new SnapshotRateLimiter(10_000_000))
+        SnapshotSaver saver = new(
+            SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId),
+            new SnapshotRateLimiter(10_000_000)
+        )
         {
             WaitUntil = timeMs =>
             {

@@ -143,7 +143,8 @@ public sealed class SnapshotSenderTests
         Assert.True(stuck.HasTimedOut(600_001));
     }
 
-    // Defect: a follower with a full disk dropped what it had, and began again. That counted as progress, so it was sent the same file forever.
+    // Defect: a follower with a full disk dropped what it had, and began again. That counted as progress, so it was
+    // sent the same file forever.
     [Fact]
     public void Follower_StartsAgainAndAgain_EndsTheTransfer()
     {
@@ -183,7 +184,8 @@ public sealed class SnapshotSenderTests
         Assert.Equal(0, rate.WaitMs(5000));
     }
 
-    // Defect: responses to probes were mistaken for losses, and the window was sent again and again, until nothing else passed the link.
+    // Defect: responses to probes were mistaken for losses, and the window was sent again and again, until nothing else
+    // passed the link.
     [Theory]
     [InlineData(50, 110)]
     [InlineData(400, 110)]
@@ -246,6 +248,9 @@ public sealed class SnapshotSenderTests
     private static SnapshotSender Make(long lengthBytes)
     {
         SnapshotMetadata metadata = new(new EntryId(5, 2), 0, Codec.FrameSamples.Members, lengthBytes);
-        return new SnapshotSender(N2, term: 3, new SnapshotFile(metadata, "file"), Chunk, nowMs: 0) { WindowChunks = 4 };
+        return new SnapshotSender(N2, term: 3, new SnapshotFile(metadata, "file"), Chunk, nowMs: 0)
+        {
+            WindowChunks = 4,
+        };
     }
 }

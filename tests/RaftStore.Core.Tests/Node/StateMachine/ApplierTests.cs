@@ -23,7 +23,10 @@ public sealed class ApplierTests
         TestNode leader = cluster.RunUntilLeader();
         Fill(cluster, leader);
         long term = leader.Status.Term;
-        ValueTask<WriteOutcome>[] deletes = [.. Enumerable.Range(0, Groups).Select(group => Delete(cluster, leader, group))];
+        ValueTask<WriteOutcome>[] deletes =
+        [
+            .. Enumerable.Range(0, Groups).Select(group => Delete(cluster, leader, group)),
+        ];
 
         int passes = 0;
         int heartbeats = 0;
@@ -61,7 +64,9 @@ public sealed class ApplierTests
 
         cluster.Run(100);
         Assert.Equal(term, leader.Status.Term);
-        Assert.All(cluster.Nodes, node => Assert.Equal((0L, leader.Replica.View!.Hash), (node.Replica.View!.KeyCount, node.Replica.View!.Hash)));
+        Assert.All(cluster.Nodes, node =>
+            Assert.Equal((0L, leader.Replica.View!.Hash), (node.Replica.View!.KeyCount, node.Replica.View!.Hash))
+        );
     }
 
     [Fact]
@@ -70,7 +75,10 @@ public sealed class ApplierTests
         TestCluster cluster = new(1, usPerStep: UsPerStep);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node);
-        ValueTask<WriteOutcome>[] deletes = [.. Enumerable.Range(0, Groups).Select(group => Delete(cluster, node, group))];
+        ValueTask<WriteOutcome>[] deletes =
+        [
+            .. Enumerable.Range(0, Groups).Select(group => Delete(cluster, node, group)),
+        ];
 
         while (!deletes[0].IsCompleted)
         {
@@ -137,8 +145,14 @@ public sealed class ApplierTests
         for (int round = 0; round < 20; round++)
         {
             slow.IsPaused = true;
-            ValueTask<WriteOutcome>[] writes = [.. Enumerable.Range(0, 5).Select(i => cluster.Write(leader, $"k{i}", new string('x', 1_000)))];
-            cluster.RunUntil(() => Array.TrueForAll(writes, write => write.IsCompleted), "the others have committed them");
+            ValueTask<WriteOutcome>[] writes =
+            [
+                .. Enumerable.Range(0, 5).Select(i => cluster.Write(leader, $"k{i}", new string('x', 1_000))),
+            ];
+            cluster.RunUntil(
+                () => Array.TrueForAll(writes, write => write.IsCompleted),
+                "the others have committed them"
+            );
             slow.IsPaused = false;
             slow.Step();
             Assert.InRange(slow.Replica.Core.UnappliedBytes, 0, MaxBytes + MaxAppendBytes);
@@ -151,14 +165,20 @@ public sealed class ApplierTests
 
     private static void Fill(TestCluster cluster, TestNode node)
     {
-        List<ValueTask<WriteOutcome>> puts = [.. Enumerable.Range(0, Groups * KeysOfGroup)
-            .Select(i => cluster.Write(node, $"{i / KeysOfGroup}/{i % KeysOfGroup:D4}", "v"))];
+        List<ValueTask<WriteOutcome>> puts =
+        [
+            .. Enumerable
+                .Range(0, Groups * KeysOfGroup)
+                .Select(i => cluster.Write(node, $"{i / KeysOfGroup}/{i % KeysOfGroup:D4}", "v")),
+        ];
         cluster.RunUntil(() => puts.TrueForAll(put => put.IsCompleted), "the keys are written");
         cluster.Run(200);
         Assert.All(cluster.Nodes, one => Assert.Equal(Groups * KeysOfGroup, one.Replica.View!.KeyCount));
     }
 
-    private static ValueTask<WriteOutcome> Delete(TestCluster cluster, TestNode node, int group)
-        => node.Replica.WriteAsync(
-            DeleteRangeCommand.Encode(KeyRange.Prefix(Encoding.ASCII.GetBytes($"{group}/"))), cluster.NowMs + TestCluster.WriteTimeoutMs);
+    private static ValueTask<WriteOutcome> Delete(TestCluster cluster, TestNode node, int group) =>
+        node.Replica.WriteAsync(
+            DeleteRangeCommand.Encode(KeyRange.Prefix(Encoding.ASCII.GetBytes($"{group}/"))),
+            cluster.NowMs + TestCluster.WriteTimeoutMs
+        );
 }

@@ -145,9 +145,11 @@ public sealed class CompletionTests
     }
 
     /// <summary>Awaits as server code does, without the context that xUnit gives a test.</summary>
-    private static void WhenCompleted(ValueTask<RefusalReason> task, Action next) => task.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(next);
+    private static void WhenCompleted(ValueTask<RefusalReason> task, Action next) =>
+        task.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(next);
 
-    private static void WhenCompletedInContext(ValueTask<RefusalReason> task, Action next) => task.ConfigureAwait(false).GetAwaiter().OnCompleted(next);
+    private static void WhenCompletedInContext(ValueTask<RefusalReason> task, Action next) =>
+        task.ConfigureAwait(false).GetAwaiter().OnCompleted(next);
 
     private static RefusalReason ResultOf(ValueTask<RefusalReason> task) => task.GetAwaiter().GetResult();
 }

@@ -101,5 +101,6 @@ public sealed class TimerWheelTests
         return due;
     }
 
-    private static ReadWaiter Waiter(long deadlineMs) => new(new WaiterPool<ReadWaiter>(pool => new ReadWaiter(pool))) { DeadlineMs = deadlineMs };
+    private static ReadWaiter Waiter(long deadlineMs) =>
+        new(new WaiterPool<ReadWaiter>(pool => new ReadWaiter(pool))) { DeadlineMs = deadlineMs };
 }

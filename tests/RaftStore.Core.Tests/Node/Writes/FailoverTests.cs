@@ -20,9 +20,13 @@ public sealed class FailoverTests
 
         Kill(cluster, leader);
 
-        Assert.All(writes, write => Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write))));
+        Assert.All(writes, write =>
+            Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write)))
+        );
         Assert.All(reads, read => Assert.Equal(RefusalReason.None, TestCluster.Result(read)));
-        Assert.All(followers, node => Assert.Equal((1L, 1L), (node.Status.LeaderFailures, node.Replica.Counters.ForwardedWritesRetried)));
+        Assert.All(followers, node =>
+            Assert.Equal((1L, 1L), (node.Status.LeaderFailures, node.Replica.Counters.ForwardedWritesRetried))
+        );
     }
 
     [Theory]
@@ -33,7 +37,8 @@ public sealed class FailoverTests
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
-        cluster.Filter = (from, to, _, frame) => from != leader.Id || (frame[12] == (byte)FrameKind.AppendEntries && (reachedItsOrigin || to != origin.Id));
+        cluster.Filter = (from, to, _, frame) =>
+            from != leader.Id || (frame[12] == (byte)FrameKind.AppendEntries && (reachedItsOrigin || to != origin.Id));
         ValueTask<WriteOutcome> write = cluster.Write(origin, "a", "1");
         cluster.Settle();
         Assert.False(write.IsCompleted);
@@ -64,15 +69,29 @@ public sealed class FailoverTests
     [Fact]
     public void Write_HiddenInASnapshot_IsUnknownAndNotRepeated()
     {
-        TestCluster cluster = new(5, options => options with
-        {
-            SnapshotLogBytes = 16 << 10,
-            Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, CatchUpBytes = 0 },
-        }, segmentBytes: 128 << 10);
+        TestCluster cluster = new(
+            5,
+            options =>
+                options with
+                {
+                    SnapshotLogBytes = 16 << 10,
+                    Raft = new RaftOptions
+                    {
+                        Id = options.Raft.Id,
+                        Seed = options.Raft.Seed,
+                        CatchUpBytes = 0,
+                    },
+                },
+            segmentBytes: 128 << 10
+        );
         TestNode leader = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (_, to, _, _) => to != origin.Id;
-        ValueTask<WriteOutcome> write = origin.Replica.WriteAsync(TestCluster.Put("a", "1"), cluster.NowMs + 60_000, waitsForLeader: true);
+        ValueTask<WriteOutcome> write = origin.Replica.WriteAsync(
+            TestCluster.Put("a", "1"),
+            cluster.NowMs + 60_000,
+            waitsForLeader: true
+        );
         cluster.Settle();
         Kill(cluster, leader);
         TestNode next = cluster.RunUntilLeader();
@@ -104,7 +123,9 @@ public sealed class FailoverTests
         cluster.Run(500);
 
         Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(abandoned).Certainty);
-        Assert.All([first, last], write => Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write))));
+        Assert.All([first, last], write =>
+            Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write)))
+        );
     }
 
     [Fact]
@@ -142,5 +163,6 @@ public sealed class FailoverTests
         return write;
     }
 
-    private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(WriteOutcome outcome) => (outcome.Certainty, outcome.Result.Version);
+    private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(WriteOutcome outcome) =>
+        (outcome.Certainty, outcome.Result.Version);
 }

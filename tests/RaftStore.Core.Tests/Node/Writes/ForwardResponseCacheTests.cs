@@ -53,7 +53,13 @@ public sealed class ForwardResponseCacheTests
         ForwardResponseCache recent = new();
         KvStore store = new();
         store.Apply(1, 0, PutCommand.Encode("a"u8, new byte[ForwardResponseCache.MaxResponseBytes]));
-        recent.Add(new ForwardedResult(Run + 7, ForwardOutcome.Applied, store.Apply(2, 0, PutCommand.Encode("a"u8, "b"u8, wantsPrevious: true))));
+        recent.Add(
+            new ForwardedResult(
+                Run + 7,
+                ForwardOutcome.Applied,
+                store.Apply(2, 0, PutCommand.Encode("a"u8, "b"u8, wantsPrevious: true))
+            )
+        );
 
         Assert.Equal(ForwardOutcome.Unknown, recent.Find(Run + 7)?.Outcome);
     }
@@ -68,11 +74,18 @@ public sealed class ForwardResponseCacheTests
             byte[] value = [.. Enumerable.Repeat((byte)(i + 1), length)];
             ulong id = Run + (ulong)(i * ForwardResponseCache.MaxResponses);
             store.Apply((2 * i) + 1, 0, PutCommand.Encode("a"u8, value));
-            recent.Add(new ForwardedResult(id, ForwardOutcome.Applied, store.Apply((2 * i) + 2, 0, PutCommand.Encode("a"u8, "b"u8, wantsPrevious: true))));
+            recent.Add(
+                new ForwardedResult(
+                    id,
+                    ForwardOutcome.Applied,
+                    store.Apply((2 * i) + 2, 0, PutCommand.Encode("a"u8, "b"u8, wantsPrevious: true))
+                )
+            );
 
             Assert.Equal(value, recent.Find(id)?.Result.Previous?.Value.ToArray());
         }
     }
 
-    private static ForwardedResult Applied(ulong id, long revision) => new(id, ForwardOutcome.Applied, new KvResult(KvStatus.Done, revision, 1, 0, null));
+    private static ForwardedResult Applied(ulong id, long revision) =>
+        new(id, ForwardOutcome.Applied, new KvResult(KvStatus.Done, revision, 1, 0, null));
 }

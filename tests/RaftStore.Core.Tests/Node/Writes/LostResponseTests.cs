@@ -4,7 +4,9 @@ using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests.Writes;
 
-/// <summary>Forwarded writes that are lost on the way, or whose responses are, when the log cannot tell their outcome.</summary>
+/// <summary>
+/// Forwarded writes that are lost on the way, or whose responses are, when the log cannot tell their outcome.
+/// </summary>
 public sealed class LostResponseTests
 {
     private const int SoonMs = 400;
@@ -18,7 +20,10 @@ public sealed class LostResponseTests
         Lose(cluster, FrameKind.ForwardResponse);
 
         // More than fit into one request.
-        ValueTask<WriteOutcome>[] writes = [.. Enumerable.Range(0, 500).Select(i => cluster.Write(follower, $"k{i}", "v"))];
+        ValueTask<WriteOutcome>[] writes =
+        [
+            .. Enumerable.Range(0, 500).Select(i => cluster.Write(follower, $"k{i}", "v")),
+        ];
         cluster.Run(50);
         cluster.Filter = null;
         Assert.All(writes, write => Assert.False(write.IsCompleted));
@@ -35,16 +40,23 @@ public sealed class LostResponseTests
         TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Commit(leader, "large", new string('x', 1 << 20));
-        byte[] put = new PutCommand("large"u8, [], wantsPrevious: true) { KeepsValue = true }.Encode().ToArray();
+        byte[] put = new PutCommand("large"u8, [], wantsPrevious: true) { KeepsValue = true }
+            .Encode()
+            .ToArray();
 
         ValueTask<WriteOutcome>[] writes =
-            [.. Enumerable.Range(0, 200).Select(_ => follower.Replica.WriteAsync(put, cluster.NowMs + TestCluster.WriteTimeoutMs))];
+        [
+            .. Enumerable
+                .Range(0, 200)
+                .Select(_ => follower.Replica.WriteAsync(put, cluster.NowMs + TestCluster.WriteTimeoutMs)),
+        ];
         cluster.Run(SoonMs);
 
         Assert.InRange(writes.Count(write => TestCluster.Result(write).Certainty == WriteCertainty.Unknown), 1, 150);
     }
 
-    // Defect: a long result is not kept, so the leader said "unknown" on the other channel while the result was still on its way.
+    // Defect: a long result is not kept, so the leader said "unknown" on the other channel while the result was still
+    // on its way.
     [Fact]
     public void Result_LongAndSlow_IsStillDelivered()
     {
@@ -55,12 +67,21 @@ public sealed class LostResponseTests
         cluster.Filter = (_, _, _, frame) =>
         {
             bool isHeld = frame[12] == (byte)FrameKind.ForwardResponse;
-            slow.AddRange(isHeld ? [[.. frame]] : []);
+            slow.AddRange(
+                isHeld
+                    ?
+                    [
+                        [.. frame],
+                    ]
+                    : []
+            );
             return !isHeld;
         };
 
-        ValueTask<WriteOutcome> write =
-            follower.Replica.WriteAsync(PutCommand.Encode("a"u8, "v"u8, wantsPrevious: true), cluster.NowMs + TestCluster.WriteTimeoutMs);
+        ValueTask<WriteOutcome> write = follower.Replica.WriteAsync(
+            PutCommand.Encode("a"u8, "v"u8, wantsPrevious: true),
+            cluster.NowMs + TestCluster.WriteTimeoutMs
+        );
         cluster.Run(SoonMs);
         cluster.Filter = null;
         slow.ForEach(frame => cluster.Replay(leader.Id, follower.Id, PeerChannel.Bulk, frame));
@@ -139,9 +160,11 @@ public sealed class LostResponseTests
 
     private static TestCluster WithoutOrigins() => new(3, options => options with { RecordsOrigins = false });
 
-    private static (TestNode Leader, TestNode Follower) Elect(TestCluster cluster) => (cluster.RunUntilLeader(), cluster.Followers[0]);
+    private static (TestNode Leader, TestNode Follower) Elect(TestCluster cluster) =>
+        (cluster.RunUntilLeader(), cluster.Followers[0]);
 
-    private static void Lose(TestCluster cluster, FrameKind kind) => cluster.Filter = (_, _, _, frame) => frame[12] != (byte)kind;
+    private static void Lose(TestCluster cluster, FrameKind kind) =>
+        cluster.Filter = (_, _, _, frame) => frame[12] != (byte)kind;
 
     private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(ValueTask<WriteOutcome> write)
     {

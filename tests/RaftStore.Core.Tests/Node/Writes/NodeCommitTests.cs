@@ -7,7 +7,8 @@ namespace RaftStore.Node.Tests.Writes;
 /// <summary>When followers learn of a commit, and which rules the cluster applies.</summary>
 public sealed class NodeCommitTests
 {
-    private const byte AppendEntries = 5, Heartbeat = 7;
+    private const byte AppendEntries = 5,
+        Heartbeat = 7;
 
     [Fact]
     public void Write_Alone_IsAppliedEverywhereBeforeTheNextHeartbeat()
@@ -84,8 +85,8 @@ public sealed class NodeCommitTests
         Assert.Equal(RulesVersion.Latest, cluster.Leader.Replica.View!.Rules);
     }
 
-    // The first leader dies before the others learn that anything is committed. If its command survives, they return with a newer build. They would stop at
-    // a command that named that build's rules, which this store cannot apply.
+    // The first leader dies before the others learn that anything is committed. If its command survives, they return
+    // with a newer build. They would stop at a command that named that build's rules, which this store cannot apply.
     [Theory]
     [InlineData(true, RulesVersion.Latest + 1)]
     [InlineData(false, RulesVersion.Latest)]

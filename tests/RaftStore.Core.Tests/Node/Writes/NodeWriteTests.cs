@@ -22,7 +22,10 @@ public sealed class NodeWriteTests
 
         node.IsDiskStalled = false;
         (WriteCertainty certainty, RefusalReason reason, KvResult result) = cluster.Await(write);
-        Assert.Equal((WriteCertainty.Applied, RefusalReason.None, KvStatus.Done, 2L), (certainty, reason, result.Status, result.Revision));
+        Assert.Equal(
+            (WriteCertainty.Applied, RefusalReason.None, KvStatus.Done, 2L),
+            (certainty, reason, result.Status, result.Revision)
+        );
         Assert.Equal("1", node.Get("a"));
     }
 
@@ -69,7 +72,10 @@ public sealed class NodeWriteTests
             return true;
         };
 
-        List<ValueTask<WriteOutcome>> writes = [.. Enumerable.Range(0, 100).Select(i => cluster.Write(follower, $"k{i}", "v"))];
+        List<ValueTask<WriteOutcome>> writes =
+        [
+            .. Enumerable.Range(0, 100).Select(i => cluster.Write(follower, $"k{i}", "v")),
+        ];
         cluster.Settle();
 
         Assert.All(writes, write => Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty));
@@ -85,7 +91,10 @@ public sealed class NodeWriteTests
         string large = new('x', 1 << 20);
 
         cluster.Commit(follower, "a", large);
-        ValueTask<WriteOutcome> second = follower.Replica.WriteAsync(PutCommand.Encode("a"u8, "2"u8, default, wantsPrevious: true), cluster.NowMs + 5000);
+        ValueTask<WriteOutcome> second = follower.Replica.WriteAsync(
+            PutCommand.Encode("a"u8, "2"u8, default, wantsPrevious: true),
+            cluster.NowMs + 5000
+        );
         Assert.Equal(large.Length, cluster.Await(second).Result.Previous!.Value.Value.Length);
     }
 
@@ -181,7 +190,10 @@ public sealed class NodeWriteTests
         ValueTask<WriteOutcome> write = cluster.Write(origin, "a", "1", timeoutMs: 60_000);
         cluster.Settle();
         Assert.Equal(1, old.Replica.Counters.ForwardedWritesServed);
-        cluster.RunUntil(() => majority.Any(node => node.Status.Role == RaftRole.Leader && node.Status.Leader == node.Id), "a leader of the majority");
+        cluster.RunUntil(
+            () => majority.Any(node => node.Status.Role == RaftRole.Leader && node.Status.Leader == node.Id),
+            "a leader of the majority"
+        );
         cluster.Commit(majority.Single(node => node.Status.Role == RaftRole.Leader), "b", "2");
         cluster.Filter = null;
 
@@ -196,7 +208,8 @@ public sealed class NodeWriteTests
         TestCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
 
-        // Its entry reaches everybody, but no acknowledgement returns, so the leader steps down with the entry in every log.
+        // Its entry reaches everybody, but no acknowledgement returns, so the leader steps down with the entry in every
+        // log.
         cluster.Filter = (_, to, channel, frame) => to != old.Id || channel != PeerChannel.Control;
         ValueTask<WriteOutcome> write = cluster.Write(old, "a", "1", timeoutMs: 60_000);
         cluster.RunUntil(() => old.Status.Role != RaftRole.Leader, "stepping down");
@@ -339,7 +352,8 @@ public sealed class NodeWriteTests
             return frame[12] != 5 && (to != leader.Id || frame[12] == 32);
         };
 
-        // The leader appends it, reaches nobody, hears from nobody, and steps down. Then another copy of the request arrives.
+        // The leader appends it, reaches nobody, hears from nobody, and steps down. Then another copy of the request
+        // arrives.
         ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "1", timeoutMs: 60_000);
         cluster.RunUntil(() => leader.Replica.Counters.ForwardedWritesServed == 1, "the entry in the leader's log");
         cluster.RunUntil(() => leader.Status.Role != RaftRole.Leader, "stepping down");

@@ -24,7 +24,10 @@ public sealed class SilentLeaderTests
             IReadOnlyList<TestNode> followers = cluster.Followers;
             long term = leader.Status.Term;
             leader.IsPaused = true;
-            ValueTask<WriteOutcome>[] writes = [.. followers.Select(node => cluster.Write(node, $"{round} from {node.Id}", "v"))];
+            ValueTask<WriteOutcome>[] writes =
+            [
+                .. followers.Select(node => cluster.Write(node, $"{round} from {node.Id}", "v")),
+            ];
             ValueTask<RefusalReason>[] reads = [.. followers.Select(cluster.Read)];
 
             cluster.Run(300);
@@ -45,11 +48,17 @@ public sealed class SilentLeaderTests
         IReadOnlyList<TestNode> followers = cluster.Followers;
         cluster.Leader.IsPaused = true;
         NodeId[] targets = [NodeId.None, followers[0].Id, followers[1].Id];
-        ValueTask<AdminOutcome>[] transfers = [.. targets.Select(target => followers[0].Replica.TransferLeadershipAsync(target, cluster.NowMs + 5000))];
+        ValueTask<AdminOutcome>[] transfers =
+        [
+            .. targets.Select(target => followers[0].Replica.TransferLeadershipAsync(target, cluster.NowMs + 5000)),
+        ];
 
         cluster.Run(300);
 
-        Assert.Equal([AdminResult.Done, AdminResult.Done, AdminResult.TransferFailed], transfers.Select(transfer => TestCluster.Result(transfer).Result));
+        Assert.Equal(
+            [AdminResult.Done, AdminResult.Done, AdminResult.TransferFailed],
+            transfers.Select(transfer => TestCluster.Result(transfer).Result)
+        );
     }
 
     [Theory]
@@ -156,7 +165,9 @@ public sealed class SilentLeaderTests
         candidate.IsDiskStalled = false;
         cluster.Run(50);
 
-        Assert.All(cluster.Nodes, node => Assert.Equal((candidate.Id, term + 1), (node.Status.Leader, node.Status.Term)));
+        Assert.All(cluster.Nodes, node =>
+            Assert.Equal((candidate.Id, term + 1), (node.Status.Leader, node.Status.Term))
+        );
         Assert.Equal(1, cluster.Await(write).Result.Version);
     }
 
@@ -221,7 +232,9 @@ public sealed class SilentLeaderTests
         cluster.Run(1000);
 
         Assert.All(minority, node => Assert.Equal(1, node.Status.LeaderFailures));
-        Assert.All(cluster.Nodes, node => Assert.Equal((leader.Id, 1L), (node.Status.Leader, node.Replica.Counters.LeadersSeen)));
+        Assert.All(cluster.Nodes, node =>
+            Assert.Equal((leader.Id, 1L), (node.Status.Leader, node.Replica.Counters.LeadersSeen))
+        );
     }
 
     [Theory]
@@ -230,7 +243,12 @@ public sealed class SilentLeaderTests
     [InlineData(100, 4000, 0, 1000)]
     [InlineData(30, 150, 0, 150)]
     [InlineData(100, 1000, 100, 650)]
-    public void Timeout_OfACalmCluster_FollowsItsSettingsAndRoundTrips(int heartbeatMs, int electionMs, int delayMs, int expectedMs)
+    public void Timeout_OfACalmCluster_FollowsItsSettingsAndRoundTrips(
+        int heartbeatMs,
+        int electionMs,
+        int delayMs,
+        int expectedMs
+    )
     {
         RaftOptions options = new()
         {
@@ -240,12 +258,18 @@ public sealed class SilentLeaderTests
             MinElectionTimeoutMs = electionMs,
             MaxElectionTimeoutMs = 2 * electionMs,
         };
-        Raft.Tests.Cluster.InMemoryCluster cluster = new(3, seed: 1, options) { MeasuresRoundTrips = true, ExtraDelayMs = _ => delayMs };
+        Raft.Tests.Cluster.InMemoryCluster cluster = new(3, seed: 1, options)
+        {
+            MeasuresRoundTrips = true,
+            ExtraDelayMs = _ => delayMs,
+        };
 
         cluster.WaitForLeader();
         cluster.Run(3000);
 
-        Assert.All(cluster.Members, member => Assert.InRange(member.Raft!.SilenceTimeoutMs, expectedMs, expectedMs + 40));
+        Assert.All(cluster.Members, member =>
+            Assert.InRange(member.Raft!.SilenceTimeoutMs, expectedMs, expectedMs + 40)
+        );
     }
 
     private static TestCluster Start(int size)

@@ -33,11 +33,17 @@ public sealed class StaleHintTests
         ForwardedCommand command = new(Id: 1, TimeoutMs: 10_000, TestCluster.Put("a", "1"));
         FrameEnvelope envelope = new(TestCluster.ClusterId, mistaken.Id, asked.Id, asked.Status.Term);
 
-        Assert.Null(asked.Replica.Receive(mistaken.Id, PeerChannel.Bulk,
-            Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]))));
+        Assert.Null(
+            asked.Replica.Receive(
+                mistaken.Id,
+                PeerChannel.Bulk,
+                Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]))
+            )
+        );
         cluster.Run(2000);
 
-        // It does not refuse the write either: this node never led that term, so it cannot know whether another copy was applied.
+        // It does not refuse the write either: this node never led that term, so it cannot know whether another copy
+        // was applied.
         Assert.Empty(sent);
         Assert.Equal((0, commitIndex), (asked.Replica.Waiters, leader.Status.CommitIndex));
         Assert.Null(leader.Get("a"));

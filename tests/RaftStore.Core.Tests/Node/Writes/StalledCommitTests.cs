@@ -13,12 +13,20 @@ public sealed class StalledCommitTests
         cluster.Filter = (_, _, _, frame) => frame.Length <= 1450;
 
         cluster.Await(cluster.Write(leader, "k", new string('x', 4000)));
-        cluster.RunUntil(() => leader.Status.IsCommitStalled && follower.Status.IsCommitStalled, "both know of the stall", limitMs: 1000);
+        cluster.RunUntil(
+            () => leader.Status.IsCommitStalled && follower.Status.IsCommitStalled,
+            "both know of the stall",
+            limitMs: 1000
+        );
         cluster.Run(1000);
         ClusterView view = cluster.Await(follower.Replica.DescribeClusterAsync(cluster.NowMs + 1000));
         Assert.Equal([follower.Id], view.Members.Where(member => member.IsStalled).Select(member => member.Member.Id));
 
         cluster.Filter = null;
-        cluster.RunUntil(() => !leader.Status.IsCommitStalled && !follower.Status.IsCommitStalled, "the stall has ended", limitMs: 3000);
+        cluster.RunUntil(
+            () => !leader.Status.IsCommitStalled && !follower.Status.IsCommitStalled,
+            "the stall has ended",
+            limitMs: 3000
+        );
     }
 }

@@ -22,7 +22,12 @@ public sealed class TracingTests : IDisposable
             ActivityStopped = _ended.Add,
         };
         ActivitySource.AddActivityListener(_listener);
-        _cluster = new(3, options => options with { Observer = new RecordingObserver { Tracing = _newNodesTrace ? _source : null } });
+        _cluster = new(3, options =>
+            options with
+            {
+                Observer = new RecordingObserver { Tracing = _newNodesTrace ? _source : null },
+            }
+        );
         _cluster.RunUntilLeader();
         _cluster.Run(1000);
         _cluster.Filter = (_, _, _, frame) =>
@@ -46,8 +51,14 @@ public sealed class TracingTests : IDisposable
         _cluster.Await(Traced(() => _cluster.Write(follower, "a", "1")));
 
         Assert.Equal(["raft.queue", "raft.forward", "raft.apply"], Ended(follower, under: "client"));
-        Assert.Equal(["raft.apply", "raft.log", "raft.queue", "raft.quorum"], Ended(leader, under: "raft.forward").Order(StringComparer.Ordinal));
-        Assert.Equal(leader.Status.CommitIndex, _ended.Single(span => span.OperationName == "raft.quorum").GetTagItem("raft.index"));
+        Assert.Equal(
+            ["raft.apply", "raft.log", "raft.queue", "raft.quorum"],
+            Ended(leader, under: "raft.forward").Order(StringComparer.Ordinal)
+        );
+        Assert.Equal(
+            leader.Status.CommitIndex,
+            _ended.Single(span => span.OperationName == "raft.quorum").GetTagItem("raft.index")
+        );
         Assert.Null(Activity.Current);
     }
 
@@ -105,7 +116,10 @@ public sealed class TracingTests : IDisposable
         _cluster.Run(3000);
         Assert.Same(leader, _cluster.Leader);
 
-        Assert.Equal(WriteCertainty.Applied, _cluster.Await(Traced(() => _cluster.Write(follower, "a", "1"))).Certainty);
+        Assert.Equal(
+            WriteCertainty.Applied,
+            _cluster.Await(Traced(() => _cluster.Write(follower, "a", "1"))).Certainty
+        );
 
         Assert.Equal(["raft.queue", "raft.forward", "raft.apply"], Ended(follower, under: "client"));
         Assert.Empty(Ended(leader, under: "raft.forward"));
@@ -127,9 +141,17 @@ public sealed class TracingTests : IDisposable
         return request();
     }
 
-    /// <summary>The names of a node's ended spans whose parent has that name, in the order in which they ended.</summary>
-    private IEnumerable<string> Ended(TestNode node, string under) => _ended
-        .Where(span => Equals(span.GetTagItem("raftstore.node"), $"n{node.Id.Value}"))
-        .Where(span => _ended.Exists(parent => parent.OperationName == under && (parent.TraceId, parent.SpanId) == (span.TraceId, span.ParentSpanId)))
-        .Select(span => span.OperationName);
+    /// <summary>
+    /// The names of a node's ended spans whose parent has that name, in the order in which they ended.
+    /// </summary>
+    private IEnumerable<string> Ended(TestNode node, string under) =>
+        _ended
+            .Where(span => Equals(span.GetTagItem("raftstore.node"), $"n{node.Id.Value}"))
+            .Where(span =>
+                _ended.Exists(parent =>
+                    parent.OperationName == under
+                    && (parent.TraceId, parent.SpanId) == (span.TraceId, span.ParentSpanId)
+                )
+            )
+            .Select(span => span.OperationName);
 }

@@ -7,30 +7,45 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Tests.Cluster;
 
-/// <summary>Drives one core by hand: time passes, messages arrive and the disk finishes only when the test says so.</summary>
+/// <summary>
+/// Drives one core by hand: time passes, messages arrive and the disk finishes only when the test says so.
+/// </summary>
 internal sealed class Driver
 {
     private readonly Queue<PersistRequest> _writes = new();
     private readonly HeldMessages _held;
     private long _nextRead;
 
-    /// <summary>Starts node <paramref name="id"/> of <paramref name="size"/>, with one durable entry (in its own batch) for each of
-    /// <paramref name="logTerms"/>.</summary>
-    public Driver(int size = 3, uint id = 1, long term = 0, uint votedFor = 0, long[]? logTerms = null, RaftOptions? options = null, long commitIndex = 0,
-        Configuration? configuration = null)
+    /// <summary>
+    /// Starts node <paramref name="id"/> of <paramref name="size"/>, with one durable entry (in its own batch) for each
+    /// of <paramref name="logTerms"/>.
+    /// </summary>
+    public Driver(
+        int size = 3,
+        uint id = 1,
+        long term = 0,
+        uint votedFor = 0,
+        long[]? logTerms = null,
+        RaftOptions? options = null,
+        long commitIndex = 0,
+        Configuration? configuration = null
+    )
     {
         Size = size;
         _held = new HeldMessages(Sent.Add);
         long[] terms = logTerms ?? [];
         Options = options ?? new RaftOptions { Id = new NodeId(id), Seed = id };
-        Raft = new RaftNode(Options, new RaftInitialState
-        {
-            Configuration = configuration ?? ConfigurationOf(size),
-            HardState = new HardState(Math.Max(term, terms.Length == 0 ? 0 : terms[^1]), new NodeId(votedFor)),
-            Batches = [.. Batches(1, terms)],
-            CommitIndex = commitIndex,
-            NowMs = NowMs,
-        });
+        Raft = new RaftNode(
+            Options,
+            new RaftInitialState
+            {
+                Configuration = configuration ?? ConfigurationOf(size),
+                HardState = new HardState(Math.Max(term, terms.Length == 0 ? 0 : terms[^1]), new NodeId(votedFor)),
+                Batches = [.. Batches(1, terms)],
+                CommitIndex = commitIndex,
+                NowMs = NowMs,
+            }
+        );
         Take();
     }
 
@@ -67,30 +82,45 @@ internal sealed class Driver
 
     public List<InstallSnapshot> Chunks { get; } = [];
 
-    public static Configuration ConfigurationOf(int size)
-        => new(Enumerable.Range(1, size).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"127.0.0.1:{7500 + i}", "")));
+    public static Configuration ConfigurationOf(int size) =>
+        new(
+            Enumerable.Range(1, size).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"127.0.0.1:{7500 + i}", ""))
+        );
 
     public static NodeId IdOf(uint id) => new(id);
 
     /// <summary>One batch of one command.</summary>
-    public static EntryBatch Batch(long index, long term, string command = "x", long clusterTimeMs = 0)
-        => EntryBatch.Seal(new EntryId(index, term), clusterTimeMs, EntryKind.Command, [Encoding.UTF8.GetBytes(command)]);
+    public static EntryBatch Batch(long index, long term, string command = "x", long clusterTimeMs = 0) =>
+        EntryBatch.Seal(new EntryId(index, term), clusterTimeMs, EntryKind.Command, [Encoding.UTF8.GetBytes(command)]);
 
     /// <summary>One batch per term, from <paramref name="firstIndex"/> onwards.</summary>
-    public static IEnumerable<EntryBatch> Batches(long firstIndex, params long[] terms) => terms.Select((term, i) => Batch(firstIndex + i, term));
+    public static IEnumerable<EntryBatch> Batches(long firstIndex, params long[] terms) =>
+        terms.Select((term, i) => Batch(firstIndex + i, term));
 
-    public static AppendEntries Append(uint from, uint to, long term, EntryId prev, long commit, params EntryBatch[] batches)
-        => new(IdOf(from), IdOf(to), term, prev, [.. batches], commit);
+    public static AppendEntries Append(
+        uint from,
+        uint to,
+        long term,
+        EntryId prev,
+        long commit,
+        params EntryBatch[] batches
+    ) => new(IdOf(from), IdOf(to), term, prev, [.. batches], commit);
 
     /// <summary>Entries for <see cref="N1"/>.</summary>
-    public static AppendEntries AppendFrom(NodeId leader, long term, EntryId prev, long commit, params EntryBatch[] batches)
-        => new(leader, N1, term, prev, [.. batches], commit);
+    public static AppendEntries AppendFrom(
+        NodeId leader,
+        long term,
+        EntryId prev,
+        long commit,
+        params EntryBatch[] batches
+    ) => new(leader, N1, term, prev, [.. batches], commit);
 
     /// <summary>A heartbeat to <see cref="N1"/> that commits nothing and confirms no read.</summary>
     public static Heartbeat HeartbeatFrom(NodeId leader, long term) => new(leader, N1, term, 0, 0, -1, 0, 0);
 
     /// <summary>A response to <see cref="N1"/> that only shows that its sender is alive.</summary>
-    public static HeartbeatResponse HeartbeatResponseFrom(NodeId follower, long term) => new(follower, N1, term, 0, 0, 0);
+    public static HeartbeatResponse HeartbeatResponseFrom(NodeId follower, long term) =>
+        new(follower, N1, term, 0, 0, 0);
 
     public void AssertRole(RaftRole role, long term) => Assert.Equal((role, term), (Raft.Role, Raft.Term));
 
@@ -131,7 +161,9 @@ internal sealed class Driver
 
     public ProposeResult Propose(params string[] commands)
     {
-        ProposeResult result = Raft.Propose([.. commands.Select(command => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(command))]);
+        ProposeResult result = Raft.Propose([
+            .. commands.Select(command => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(command)),
+        ]);
         Take();
         return result;
     }
@@ -150,7 +182,10 @@ internal sealed class Driver
         return status;
     }
 
-    /// <summary>Lets time pass while all <paramref name="followers"/> keep responding to heartbeats and acknowledging the whole log.</summary>
+    /// <summary>
+    /// Lets time pass while all <paramref name="followers"/> keep responding to heartbeats and acknowledging the whole
+    /// log.
+    /// </summary>
     public void KeepUp(long ms, params uint[] followers)
     {
         for (long passed = 0; passed < ms; passed += 50)
@@ -196,12 +231,10 @@ internal sealed class Driver
     public void Forget() => Sent.Clear();
 
     public T Only<T>()
-        where T : Message
-        => Assert.Single(Sent.OfType<T>());
+        where T : Message => Assert.Single(Sent.OfType<T>());
 
     public IEnumerable<T> SentTo<T>(uint to)
-        where T : Message
-        => Sent.OfType<T>().Where(message => message.To == IdOf(to));
+        where T : Message => Sent.OfType<T>().Where(message => message.To == IdOf(to));
 
     /// <summary>Lets the node time out and win the election; its no-op is durable everywhere and applied.</summary>
     public Driver Elected(bool noOpCommitted = true)
@@ -239,11 +272,21 @@ internal sealed class Driver
         }
     }
 
-    public void Acknowledge(uint from, long matchIndex)
-        => Step(new AppendEntriesResponse(IdOf(from), Id, Raft.Term, true, Math.Max(0, matchIndex - 1), matchIndex, EntryId.Zero));
+    public void Acknowledge(uint from, long matchIndex) =>
+        Step(
+            new AppendEntriesResponse(
+                IdOf(from),
+                Id,
+                Raft.Term,
+                true,
+                Math.Max(0, matchIndex - 1),
+                matchIndex,
+                EntryId.Zero
+            )
+        );
 
-    public void Refuse(uint from, long prevLogIndex, EntryId hint)
-        => Step(new AppendEntriesResponse(IdOf(from), Id, Raft.Term, false, prevLogIndex, 0, hint));
+    public void Refuse(uint from, long prevLogIndex, EntryId hint) =>
+        Step(new AppendEntriesResponse(IdOf(from), Id, Raft.Term, false, prevLogIndex, 0, hint));
 
     /// <summary>Makes the node follow <paramref name="leader"/>.</summary>
     public Driver Following(uint leader, long term)

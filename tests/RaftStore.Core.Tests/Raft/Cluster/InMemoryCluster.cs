@@ -10,8 +10,10 @@ namespace RaftStore.Raft.Tests.Cluster;
 /// <summary>How the network of an <see cref="InMemoryCluster"/> treats messages.</summary>
 internal sealed record NetworkConditions(int LossPercent = 0, int DuplicatePercent = 0, int LongDelayPercent = 0);
 
-/// <summary>Several cores on one thread in virtual time, with a network that can lose, delay, repeat and cut off messages, and disks that take time. The
-/// seed decides the run. The safety checks run after every event.</summary>
+/// <summary>
+/// Several cores on one thread in virtual time, with a network that can lose, delay, repeat and cut off messages, and
+/// disks that take time. The seed decides the run. The safety checks run after every event.
+/// </summary>
 internal sealed class InMemoryCluster
 {
     private const int TickMs = 10;
@@ -31,7 +33,9 @@ internal sealed class InMemoryCluster
     public InMemoryCluster(int size, ulong seed, RaftOptions? options = null)
     {
         _prng = new Prng(seed);
-        _configuration = new Configuration(Enumerable.Range(1, size).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"127.0.0.1:{7500 + i}", "")));
+        _configuration = new Configuration(
+            Enumerable.Range(1, size).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"127.0.0.1:{7500 + i}", ""))
+        );
         options ??= new RaftOptions { Id = N1, Seed = 1 };
         foreach (NodeId id in _configuration.VoterIds)
         {
@@ -84,16 +88,22 @@ internal sealed class InMemoryCluster
     /// <summary>Everybody who was ever a member, initial members first.</summary>
     public IReadOnlyList<TestMember> Members => _members;
 
-    /// <summary>Whether an invalid message fails the run. If members come and go, a leader may receive a response that it no longer expects.</summary>
+    /// <summary>
+    /// Whether an invalid message fails the run. If members come and go, a leader may receive a response that it no
+    /// longer expects.
+    /// </summary>
     public bool AllowsDroppedMessages { get; set; }
 
     public TestMember this[int id] => _members.Single(member => member.Id.Value == id);
 
     /// <summary>The established leader of the highest term that can reach a majority, or null.</summary>
-    public TestMember? Leader => _members
-        .Where(member => member.Raft is { IsEstablishedLeader: true, TransferTarget.IsNone: true } && CanReachMajority(member))
-        .OrderByDescending(member => member.Raft!.Term)
-        .FirstOrDefault();
+    public TestMember? Leader =>
+        _members
+            .Where(member =>
+                member.Raft is { IsEstablishedLeader: true, TransferTarget.IsNone: true } && CanReachMajority(member)
+            )
+            .OrderByDescending(member => member.Raft!.Term)
+            .FirstOrDefault();
 
     /// <summary>Lets virtual time pass.</summary>
     public void Run(long ms) => RunUntil(() => false, ms, mustHold: false);
@@ -123,8 +133,10 @@ internal sealed class InMemoryCluster
         return Leader!;
     }
 
-    /// <summary>Proposes through the current leader, and retries after a change of leader, until every running node connected to it has applied the
-    /// commands.</summary>
+    /// <summary>
+    /// Proposes through the current leader, and retries after a change of leader, until every running node connected to
+    /// it has applied the commands.
+    /// </summary>
     public void Agree(string command, int expectedOn, long withinMs = 20_000)
     {
         long deadlineMs = NowMs + withinMs;
@@ -157,13 +169,18 @@ internal sealed class InMemoryCluster
             return false;
         }
 
-        ReadOnlyMemory<byte>[] encoded = [.. commands.Select(command => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(command))];
+        ReadOnlyMemory<byte>[] encoded =
+        [
+            .. commands.Select(command => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(command)),
+        ];
         return Ask(member, _ => raft.Propose(encoded)).Status == ProposeStatus.Appended;
     }
 
-    public MembershipResult Change(TestMember member, MembershipChange change) => Ask(member, raft => raft.ChangeMembership(change));
+    public MembershipResult Change(TestMember member, MembershipChange change) =>
+        Ask(member, raft => raft.ChangeMembership(change));
 
-    public TransferStatus Transfer(TestMember member, NodeId target) => Ask(member, raft => raft.TransferLeadership(target));
+    public TransferStatus Transfer(TestMember member, NodeId target) =>
+        Ask(member, raft => raft.TransferLeadership(target));
 
     public ReadId ReadIndex(TestMember member)
     {
@@ -177,11 +194,18 @@ internal sealed class InMemoryCluster
     public int CountApplied(string command) => _members.Count(member => member.Commands.Contains(command));
 
     /// <summary>All running nodes have applied the same commands, and at least <paramref name="count"/>.</summary>
-    public bool HaveConverged(int count) => Present is [var first, ..] present && present.All(member =>
-        member.IsUp && member.Commands.Count >= count && member.Applied == first.Applied && member.Commands.SequenceEqual(first.Commands));
+    public bool HaveConverged(int count) =>
+        Present is [var first, ..] present
+        && present.All(member =>
+            member.IsUp
+            && member.Commands.Count >= count
+            && member.Applied == first.Applied
+            && member.Commands.SequenceEqual(first.Commands)
+        );
 
     /// <summary>The members according to the leader's applied configuration; everybody if there is no leader.</summary>
-    public IReadOnlyList<TestMember> Present => [.. _members.Where(member => Leader?.Raft?.AppliedConfiguration.IsMember(member.Id) ?? true)];
+    public IReadOnlyList<TestMember> Present =>
+        [.. _members.Where(member => Leader?.Raft?.AppliedConfiguration.IsMember(member.Id) ?? true)];
 
     public void Crash(TestMember member)
     {
@@ -221,9 +245,15 @@ internal sealed class InMemoryCluster
     /// <summary>Reconnects a node with all others.</summary>
     public void Connect(TestMember member) => _cuts.RemoveWhere(cut => cut.From == member.Id || cut.To == member.Id);
 
-    public string Describe() => string.Join("; ", _members.Select(member => member.Raft is { } raft
-        ? $"{member.Id}: {raft.Role} {raft.Term}, log {raft.LastEntry}, commit {raft.CommitIndex}, applied {raft.AppliedIndex}, durable {raft.DurableIndex}"
-        : $"{member.Id}: down"));
+    public string Describe() =>
+        string.Join(
+            "; ",
+            _members.Select(member =>
+                member.Raft is { } raft
+                    ? $"{member.Id}: {raft.Role} {raft.Term}, log {raft.LastEntry}, commit {raft.CommitIndex}, applied {raft.AppliedIndex}, durable {raft.DurableIndex}"
+                    : $"{member.Id}: down"
+            )
+        );
 
     /// <summary>Executes the core's requests until there are none.</summary>
     public void Drain(TestMember member)
@@ -275,20 +305,23 @@ internal sealed class InMemoryCluster
     }
 
     private void Read(TestMember member, LogFetchRequest request, long life) => Schedule(DiskMs, () =>
-    {
-        if (member.IsUp && member.LivesLived == life)
         {
-            LogFetchResponse fetched = member.Disk.Read(request);
-            BacklogsRead += fetched.Before is null ? 0 : 1;
-            member.Raft!.LogFetched(fetched);
-            Drain(member);
-        }
-    });
+            if (member.IsUp && member.LivesLived == life)
+            {
+                LogFetchResponse fetched = member.Disk.Read(request);
+                BacklogsRead += fetched.Before is null ? 0 : 1;
+                member.Raft!.LogFetched(fetched);
+                Drain(member);
+            }
+        });
 
-    // A process starts for each node that a committed entry made a member, with that entry's members as its initial configuration.
+    // A process starts for each node that a committed entry made a member, with that entry's members as its initial
+    // configuration.
     private void StartNewcomers(Configuration configuration)
     {
-        foreach (Member newcomer in configuration.Members.Where(one => _members.TrueForAll(member => member.Id != one.Id)))
+        foreach (
+            Member newcomer in configuration.Members.Where(one => _members.TrueForAll(member => member.Id != one.Id))
+        )
         {
             var member = new TestMember(newcomer.Id, _options, configuration, Send);
             _members.Add(member);
@@ -309,43 +342,52 @@ internal sealed class InMemoryCluster
         Configuration configuration = member.Raft!.Configuration;
         return Reaches(configuration.VoterIds) && (!configuration.IsJoint || Reaches(configuration.OutgoingIds));
 
-        bool Reaches(IReadOnlyCollection<NodeId> voters) => voters.Count(voter => voter == member.Id
-            || (this[(int)voter.Value].IsUp && !_cuts.Contains((member.Id, voter)) && !_cuts.Contains((voter, member.Id)))) > voters.Count / 2;
+        bool Reaches(IReadOnlyCollection<NodeId> voters) =>
+            voters.Count(voter =>
+                voter == member.Id
+                || (
+                    this[(int)voter.Value].IsUp
+                    && !_cuts.Contains((member.Id, voter))
+                    && !_cuts.Contains((voter, member.Id))
+                )
+            )
+            > voters.Count / 2;
     }
 
     private void Schedule(long inMs, Action action) => _events.Enqueue(action, (NowMs + inMs, _order++));
 
     private void ScheduleTick(TestMember member, long life) => Schedule(TickMs, () =>
-    {
-        if (member.IsUp && member.LivesLived == life)
         {
-            member.Raft!.MeasuresRoundTrips = MeasuresRoundTrips;
-            member.Raft.Tick(NowMs);
+            if (member.IsUp && member.LivesLived == life)
+            {
+                member.Raft!.MeasuresRoundTrips = MeasuresRoundTrips;
+                member.Raft.Tick(NowMs);
+                Drain(member);
+                _checker.CheckStaleness(member, NowMs);
+                _transfers.Resend(member);
+                ScheduleTick(member, life);
+            }
+        });
+
+    private void ScheduleWrite(TestMember member, long life) =>
+        Schedule(HangingDisks.Contains(member.Id) ? TickMs : DiskMs, () =>
+        {
+            if (!member.IsUp || member.LivesLived != life)
+            {
+                return;
+            }
+
+            if (HangingDisks.Contains(member.Id))
+            {
+                ScheduleWrite(member, life);
+                return;
+            }
+
+            PersistRequest request = member.CompleteWrite();
+            _checker.Wrote(member, request);
+            member.Held.Persisted(request.Token, member.Raft!.Term);
             Drain(member);
-            _checker.CheckStaleness(member, NowMs);
-            _transfers.Resend(member);
-            ScheduleTick(member, life);
-        }
-    });
-
-    private void ScheduleWrite(TestMember member, long life) => Schedule(HangingDisks.Contains(member.Id) ? TickMs : DiskMs, () =>
-    {
-        if (!member.IsUp || member.LivesLived != life)
-        {
-            return;
-        }
-
-        if (HangingDisks.Contains(member.Id))
-        {
-            ScheduleWrite(member, life);
-            return;
-        }
-
-        PersistRequest request = member.CompleteWrite();
-        _checker.Wrote(member, request);
-        member.Held.Persisted(request.Token, member.Raft!.Term);
-        Drain(member);
-    });
+        });
 
     private void Send(Message message)
     {
@@ -369,7 +411,10 @@ internal sealed class InMemoryCluster
                 continue;
             }
 
-            int delayMs = _prng.NextBetween(1, 100) <= Network.LongDelayPercent ? _prng.NextBetween(1, 300) : _prng.NextBetween(1, 3);
+            int delayMs =
+                _prng.NextBetween(1, 100) <= Network.LongDelayPercent
+                    ? _prng.NextBetween(1, 300)
+                    : _prng.NextBetween(1, 3);
             Schedule(delayMs + (ExtraDelayMs?.Invoke(message) ?? 0), () => Deliver(message));
         }
     }

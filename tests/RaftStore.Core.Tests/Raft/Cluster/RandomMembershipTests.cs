@@ -3,8 +3,10 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.Tests.Cluster;
 
-/// <summary>Seeded runs in which members are added, promoted, replaced and removed, and leadership is transferred, while messages are lost, cut off and
-/// reordered and processes crash. <see cref="SafetyChecker"/> runs after every event.</summary>
+/// <summary>
+/// Seeded runs in which members are added, promoted, replaced and removed, and leadership is transferred, while
+/// messages are lost, cut off and reordered and processes crash. <see cref="SafetyChecker"/> runs after every event.
+/// </summary>
 public sealed class RandomMembershipTests
 {
     private const int MaxMembers = 7;
@@ -48,27 +50,45 @@ public sealed class RandomMembershipTests
         }
 
         Assert.Equal(
-            (string[])["a change reverted", "a leader manages its own removal", "a learner", "a removed process", "a replacement", "asked to campaign",
-                "elected by transfer", "joint"],
-            _seen);
+            (string[])
+                [
+                    "a change reverted",
+                    "a leader manages its own removal",
+                    "a learner",
+                    "a removed process",
+                    "a replacement",
+                    "asked to campaign",
+                    "elected by transfer",
+                    "joint",
+                ],
+            _seen
+        );
     }
 
     private void Run(int size, ulong seed)
     {
         _prng = new Prng((seed * 1000) + (ulong)size + 500);
-        _cluster = new InMemoryCluster(size, _prng.Next(), new RaftOptions
-        {
-            Id = N1,
-            Seed = 0,
-            MinElectionTimeoutMs = 300,
-            MaxElectionTimeoutMs = 600,
-            HeartbeatIntervalMs = 50,
-            CatchUpBytes = _prng.NextBetween(0, 1) * 2000,
-        })
+        _cluster = new InMemoryCluster(
+            size,
+            _prng.Next(),
+            new RaftOptions
+            {
+                Id = N1,
+                Seed = 0,
+                MinElectionTimeoutMs = 300,
+                MaxElectionTimeoutMs = 600,
+                HeartbeatIntervalMs = 50,
+                CatchUpBytes = _prng.NextBetween(0, 1) * 2000,
+            }
+        )
         {
             SnapshotEvery = _prng.NextBetween(0, 2) * 15,
             DiskMs = _prng.NextBetween(0, 8),
-            Network = new NetworkConditions(_prng.NextBetween(0, 15), _prng.NextBetween(0, 20), _prng.NextBetween(0, 15)),
+            Network = new NetworkConditions(
+                _prng.NextBetween(0, 15),
+                _prng.NextBetween(0, 20),
+                _prng.NextBetween(0, 15)
+            ),
             AllowsDroppedMessages = true,
             Filter = Look,
         };
@@ -81,10 +101,18 @@ public sealed class RandomMembershipTests
         }
 
         Heal();
-        _cluster.RunUntil(() => _cluster.Leader is { } leader && !leader.Raft!.Configuration.IsJoint
-            && leader.Raft.AppliedIndex >= leader.Raft.ConfigurationIndex, 60_000);
+        _cluster.RunUntil(
+            () =>
+                _cluster.Leader is { } leader
+                && !leader.Raft!.Configuration.IsJoint
+                && leader.Raft.AppliedIndex >= leader.Raft.ConfigurationIndex,
+            60_000
+        );
         _cluster.Agree("the end", expectedOn: 1, withinMs: 60_000);
-        _cluster.RunUntil(() => _cluster.HaveConverged(1) && _cluster.CountApplied("the end") >= _cluster.Present.Count, 60_000);
+        _cluster.RunUntil(
+            () => _cluster.HaveConverged(1) && _cluster.CountApplied("the end") >= _cluster.Present.Count,
+            60_000
+        );
         foreach (string command in _acknowledged)
         {
             Assert.Contains(command, _cluster.Leader!.Commands);
@@ -111,9 +139,16 @@ public sealed class RandomMembershipTests
 
             See(raft.Configuration.IsJoint, "joint");
             See(!raft.Configuration.Learners.IsEmpty, "a learner");
-            See(raft.Configuration.IsJoint && raft.Configuration.VoterIds.Any(voter => !raft.Configuration.OutgoingIds.Contains(voter))
-                && raft.Configuration.OutgoingIds.Any(voter => !raft.Configuration.KeepsVote(voter)), "a replacement");
-            See(raft.Role == RaftRole.Leader && !raft.Configuration.KeepsVote(raft.Id), "a leader manages its own removal");
+            See(
+                raft.Configuration.IsJoint
+                    && raft.Configuration.VoterIds.Any(voter => !raft.Configuration.OutgoingIds.Contains(voter))
+                    && raft.Configuration.OutgoingIds.Any(voter => !raft.Configuration.KeepsVote(voter)),
+                "a replacement"
+            );
+            See(
+                raft.Role == RaftRole.Leader && !raft.Configuration.KeepsVote(raft.Id),
+                "a leader manages its own removal"
+            );
             See(raft.Role == RaftRole.Leader && raft.Term == _transferTerm, "elected by transfer");
             (long life, long index) = _configurationIndexes.GetValueOrDefault(member.Id.Value);
             See(life == member.LivesLived && raft.ConfigurationIndex < index, "a change reverted");
@@ -170,7 +205,10 @@ public sealed class RandomMembershipTests
                 case 0 when configuration.Members.Length < MaxMembers:
                     string name = $"m{configuration.NextId}";
                     NodeId replaced = _prng.NextBetween(0, 2) == 0 ? any : NodeId.None;
-                    _cluster.Change(member, new LearnerAddition(name, name, "", _prng.NextBetween(0, 3) > 0, replaced, 0));
+                    _cluster.Change(
+                        member,
+                        new LearnerAddition(name, name, "", _prng.NextBetween(0, 3) > 0, replaced, 0)
+                    );
                     break;
                 case 1 when configuration.Members.Length > 1:
                     _cluster.Change(member, new MemberRemoval(any, Force: false));
@@ -192,7 +230,10 @@ public sealed class RandomMembershipTests
     {
         foreach (TestMember member in _cluster.Members.Where(member => member.Raft?.Role == RaftRole.Leader).ToList())
         {
-            _cluster.Propose(member, [.. Enumerable.Range(0, _prng.NextBetween(1, 3)).Select(_ => $"c{++_nextCommand}")]);
+            _cluster.Propose(
+                member,
+                [.. Enumerable.Range(0, _prng.NextBetween(1, 3)).Select(_ => $"c{++_nextCommand}")]
+            );
         }
 
         foreach (TestMember member in _cluster.Members.Where(member => member.Raft is { IsEstablishedLeader: true }))

@@ -1,8 +1,10 @@
 namespace RaftStore.Raft.Tests.Cluster;
 
-/// <summary>Seeded runs in which everything goes wrong at once: messages are lost, repeated, delayed, reordered, and cut off in one or both directions;
-/// nodes crash at any moment; disks are slow or hang. <see cref="SafetyChecker"/> runs after every event. In the end everything is healed, and the cluster
-/// must agree again within a time limit.</summary>
+/// <summary>
+/// Seeded runs in which everything goes wrong at once: messages are lost, repeated, delayed, reordered, and cut off in
+/// one or both directions; nodes crash at any moment; disks are slow or hang. <see cref="SafetyChecker"/> runs after
+/// every event. In the end everything is healed, and the cluster must agree again within a time limit.
+/// </summary>
 public sealed class RandomRunTests
 {
     private readonly List<string> _acknowledged = [];
@@ -33,7 +35,11 @@ public sealed class RandomRunTests
         {
             SnapshotEvery = _prng.NextBetween(0, 2) * 15,
             DiskMs = _prng.NextBetween(0, 12),
-            Network = new NetworkConditions(_prng.NextBetween(0, 30), _prng.NextBetween(0, 50), _prng.NextBetween(0, 30)),
+            Network = new NetworkConditions(
+                _prng.NextBetween(0, 30),
+                _prng.NextBetween(0, 50),
+                _prng.NextBetween(0, 30)
+            ),
         };
 
         for (int step = 0; step < 250; step++)
@@ -60,20 +66,21 @@ public sealed class RandomRunTests
     }
 
     /// <summary>Windows so small that every limit is reached.</summary>
-    private RaftOptions SmallBounds() => new()
-    {
-        Id = N1,
-        Seed = 0,
-        MinElectionTimeoutMs = 300,
-        MaxElectionTimeoutMs = 600,
-        HeartbeatIntervalMs = 50,
-        MaxUnappliedBytes = 2000,
-        CatchUpBytes = _prng.NextBetween(0, 1) * 500,
-        MaxAppendBytes = 200,
-        MaxInflightBytes = 400,
-        MaxInflightMessages = _prng.NextBetween(1, 4),
-        MaxPendingReads = 8,
-    };
+    private RaftOptions SmallBounds() =>
+        new()
+        {
+            Id = N1,
+            Seed = 0,
+            MinElectionTimeoutMs = 300,
+            MaxElectionTimeoutMs = 600,
+            HeartbeatIntervalMs = 50,
+            MaxUnappliedBytes = 2000,
+            CatchUpBytes = _prng.NextBetween(0, 1) * 500,
+            MaxAppendBytes = 200,
+            MaxInflightBytes = 400,
+            MaxInflightMessages = _prng.NextBetween(1, 4),
+            MaxPendingReads = 8,
+        };
 
     private void DoSomething()
     {
@@ -109,12 +116,16 @@ public sealed class RandomRunTests
 
     private void Propose()
     {
-        // Any node that believes it leads, rightly or not. Entries that it applies itself are acknowledged to its client.
+        // Any node that believes it leads, rightly or not. Entries that it applies itself are acknowledged to its
+        // client.
         foreach (TestMember member in _cluster.Members)
         {
             if (member.Raft?.Role == RaftRole.Leader)
             {
-                _cluster.Propose(member, [.. Enumerable.Range(0, _prng.NextBetween(1, 3)).Select(_ => $"c{++_nextCommand}")]);
+                _cluster.Propose(
+                    member,
+                    [.. Enumerable.Range(0, _prng.NextBetween(1, 3)).Select(_ => $"c{++_nextCommand}")]
+                );
             }
         }
 

@@ -63,12 +63,21 @@ internal sealed class SnapshotTransfers(Prng prng, Action<Message> send)
         _receiving[member.Id.Value] = (chunk.Snapshot.LastIncluded, bytes);
         if (bytes < chunk.Snapshot.LengthBytes)
         {
-            send(new InstallSnapshotResponse(member.Id, chunk.From, member.Raft!.Term, chunk.Snapshot.LastIncluded, bytes));
+            send(
+                new InstallSnapshotResponse(
+                    member.Id,
+                    chunk.From,
+                    member.Raft!.Term,
+                    chunk.Snapshot.LastIncluded,
+                    bytes
+                )
+            );
             return;
         }
 
         _receiving.Remove(member.Id.Value);
-        bool isStillSent = _sending.TryGetValue((chunk.From.Value, member.Id.Value), out TestSnapshot? sent)
+        bool isStillSent =
+            _sending.TryGetValue((chunk.From.Value, member.Id.Value), out TestSnapshot? sent)
             && sent.Metadata.LastIncluded == chunk.Snapshot.LastIncluded;
         if (isStillSent && member.Install(sent!))
         {
@@ -80,7 +89,10 @@ internal sealed class SnapshotTransfers(Prng prng, Action<Message> send)
     public void OnResponse(TestMember leader, InstallSnapshotResponse response)
     {
         (uint, uint) key = (leader.Id.Value, response.From.Value);
-        if (!_sending.TryGetValue(key, out TestSnapshot? snapshot) || snapshot.Metadata.LastIncluded != response.LastIncluded)
+        if (
+            !_sending.TryGetValue(key, out TestSnapshot? snapshot)
+            || snapshot.Metadata.LastIncluded != response.LastIncluded
+        )
         {
             return;
         }
@@ -96,7 +108,8 @@ internal sealed class SnapshotTransfers(Prng prng, Action<Message> send)
         }
     }
 
-    private List<(uint From, uint To)> Of(TestMember member) => [.. _sending.Keys.Where(key => key.From == member.Id.Value)];
+    private List<(uint From, uint To)> Of(TestMember member) =>
+        [.. _sending.Keys.Where(key => key.From == member.Id.Value)];
 
     private void SendChunk(TestMember leader, NodeId follower, long offset)
     {

@@ -5,7 +5,9 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Tests.Cluster;
 
-/// <summary>The contents of a node's disk. They change only when a request completes, and only they survive a crash.</summary>
+/// <summary>
+/// The contents of a node's disk. They change only when a request completes, and only they survive a crash.
+/// </summary>
 internal sealed class TestDisk
 {
     private readonly List<EntryBatch> _batches = [];
@@ -30,16 +32,25 @@ internal sealed class TestDisk
     {
         if (request.HardState is { } hardState)
         {
-            Assert.True(hardState.Term >= HardState.Term, $"the durable term fell from {HardState.Term} to {hardState.Term}");
             Assert.True(
-                hardState.Term > HardState.Term || HardState.VotedFor.IsNone || HardState.VotedFor == hardState.VotedFor,
-                $"a second durable vote in term {hardState.Term}: {HardState.VotedFor}, then {hardState.VotedFor}");
+                hardState.Term >= HardState.Term,
+                $"the durable term fell from {HardState.Term} to {hardState.Term}"
+            );
+            Assert.True(
+                hardState.Term > HardState.Term
+                    || HardState.VotedFor.IsNone
+                    || HardState.VotedFor == hardState.VotedFor,
+                $"a second durable vote in term {hardState.Term}: {HardState.VotedFor}, then {hardState.VotedFor}"
+            );
             HardState = hardState;
         }
 
         if (request.ResetTo is { } resetTo)
         {
-            Assert.True(Snapshot is not null && Snapshot.Metadata.LastIncluded.Index >= resetTo.Index, $"reset to {resetTo} without its snapshot");
+            Assert.True(
+                Snapshot is not null && Snapshot.Metadata.LastIncluded.Index >= resetTo.Index,
+                $"reset to {resetTo} without its snapshot"
+            );
             _batches.Clear();
             Base = resetTo;
         }
@@ -53,7 +64,10 @@ internal sealed class TestDisk
         foreach (EntryBatch batch in request.Batches)
         {
             Assert.Equal(Last.Index + 1, batch.FirstIndex);
-            Assert.True(batch.Term >= Last.Term && batch.Term <= HardState.Term, $"batch of term {batch.Term} after {Last} in durable term {HardState.Term}");
+            Assert.True(
+                batch.Term >= Last.Term && batch.Term <= HardState.Term,
+                $"batch of term {batch.Term} after {Last} in durable term {HardState.Term}"
+            );
             _batches.Add(batch);
         }
 
@@ -80,8 +94,11 @@ internal sealed class TestDisk
     }
 
     /// <summary>True if the durable log or its snapshot contains that entry.</summary>
-    public bool Holds(EntryId entry)
-        => entry == Base || _batches.Exists(batch => batch.FirstIndex <= entry.Index && entry.Index <= batch.LastIndex && batch.Term == entry.Term);
+    public bool Holds(EntryId entry) =>
+        entry == Base
+        || _batches.Exists(batch =>
+            batch.FirstIndex <= entry.Index && entry.Index <= batch.LastIndex && batch.Term == entry.Term
+        );
 
     /// <summary>Returns the entries that a follower needs, if the log still has them.</summary>
     public LogFetchResponse Read(LogFetchRequest request)
@@ -115,7 +132,9 @@ internal sealed class TestDisk
         EntryId snapshotLast = Snapshot?.Metadata.LastIncluded ?? EntryId.Zero;
         if (Base != snapshotLast)
         {
-            List<EntryBatch> suffix = Holds(snapshotLast) ? _batches.FindAll(batch => batch.FirstIndex > snapshotLast.Index) : [];
+            List<EntryBatch> suffix = Holds(snapshotLast)
+                ? _batches.FindAll(batch => batch.FirstIndex > snapshotLast.Index)
+                : [];
             _batches.Clear();
             _batches.AddRange(suffix);
             Base = snapshotLast;

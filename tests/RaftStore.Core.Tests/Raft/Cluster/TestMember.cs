@@ -125,7 +125,10 @@ internal sealed class TestMember(NodeId id, RaftOptions options, Configuration c
     public TestSnapshot TakeSnapshot()
     {
         int length = Encoding.UTF8.GetByteCount(string.Join('\n', _commands));
-        return new TestSnapshot(new SnapshotMetadata(Applied, _appliedClusterTimeMs, Raft!.AppliedConfiguration, Math.Max(length, 1)), [.. _commands]);
+        return new TestSnapshot(
+            new SnapshotMetadata(Applied, _appliedClusterTimeMs, Raft!.AppliedConfiguration, Math.Max(length, 1)),
+            [.. _commands]
+        );
     }
 
     /// <summary>A received snapshot replaces the state if it is newer.</summary>
@@ -138,7 +141,10 @@ internal sealed class TestMember(NodeId id, RaftOptions options, Configuration c
             return false;
         }
 
-        Assert.True(snapshot.Metadata.LastIncluded.Index > Applied.Index, $"applied goes back from {Applied} to {snapshot.Metadata.LastIncluded}");
+        Assert.True(
+            snapshot.Metadata.LastIncluded.Index > Applied.Index,
+            $"applied goes back from {Applied} to {snapshot.Metadata.LastIncluded}"
+        );
         _commands.Clear();
         _commands.AddRange(snapshot.Commands);
         Applied = snapshot.Metadata.LastIncluded;

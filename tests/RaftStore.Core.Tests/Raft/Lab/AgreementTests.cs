@@ -141,7 +141,8 @@ public sealed class AgreementTests
             cluster.Run(1);
         }
 
-        // The other three elect a leader and commit fifty entries of their own; then the same again, with one of the three away.
+        // The other three elect a leader and commit fifty entries of their own; then the same again, with one of the
+        // three away.
         cluster.Run(3000);
         for (int i = 0; i < 50; i++)
         {

@@ -135,7 +135,10 @@ public sealed class PersistenceTests
     [Fact]
     public void Figure8Unreliable_LossAndReordering_CommittedEntriesStay()
     {
-        var cluster = new InMemoryCluster(5, seed: 33) { Network = new NetworkConditions(LossPercent: 10, LongDelayPercent: 40) };
+        var cluster = new InMemoryCluster(5, seed: 33)
+        {
+            Network = new NetworkConditions(LossPercent: 10, LongDelayPercent: 40),
+        };
         var prng = new Prng(33);
         for (int round = 0; round < 300; round++)
         {
@@ -161,7 +164,10 @@ public sealed class PersistenceTests
     [Fact]
     public void UnreliableAgree_LossAndDelay_AllApplyInSameOrder()
     {
-        var cluster = new InMemoryCluster(5, seed: 34) { Network = new NetworkConditions(LossPercent: 15, DuplicatePercent: 20, LongDelayPercent: 20) };
+        var cluster = new InMemoryCluster(5, seed: 34)
+        {
+            Network = new NetworkConditions(LossPercent: 15, DuplicatePercent: 20, LongDelayPercent: 20),
+        };
         for (int i = 0; i < 50; i++)
         {
             cluster.Agree($"c{i}", 3, withinMs: 60_000);
@@ -176,9 +182,16 @@ public sealed class PersistenceTests
     [Theory]
     [InlineData(0, 0, 0)]
     [InlineData(15, 10, 20)]
-    public void ReliableAndUnreliableChurn_CrashesAndCuts_AcknowledgedEntriesSurvive(int loss, int duplicates, int delays)
+    public void ReliableAndUnreliableChurn_CrashesAndCuts_AcknowledgedEntriesSurvive(
+        int loss,
+        int duplicates,
+        int delays
+    )
     {
-        var cluster = new InMemoryCluster(5, seed: (ulong)(40 + loss)) { Network = new NetworkConditions(loss, duplicates, delays) };
+        var cluster = new InMemoryCluster(5, seed: (ulong)(40 + loss))
+        {
+            Network = new NetworkConditions(loss, duplicates, delays),
+        };
         var prng = new Prng((ulong)(40 + loss));
         var acknowledged = new HashSet<string>();
         for (int round = 0; round < 120; round++)
@@ -189,7 +202,11 @@ public sealed class PersistenceTests
             }
 
             cluster.Run(prng.NextBetween(10, 400));
-            acknowledged.UnionWith(cluster.Members.Where(member => member.Raft is { IsEstablishedLeader: true }).SelectMany(member => member.Commands));
+            acknowledged.UnionWith(
+                cluster
+                    .Members.Where(member => member.Raft is { IsEstablishedLeader: true })
+                    .SelectMany(member => member.Commands)
+            );
             TestMember any = cluster[prng.NextBetween(1, 5)];
             switch (prng.NextBetween(0, 9))
             {

@@ -3,8 +3,10 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Lab;
 
-/// <summary>The snapshot scenarios of the MIT 6.5840 Raft lab. Snapshots are taken often and applied entries leave memory at once, so that a node that was
-/// away needs a snapshot.</summary>
+/// <summary>
+/// The snapshot scenarios of the MIT 6.5840 Raft lab. Snapshots are taken often and applied entries leave memory at
+/// once, so that a node that was away needs a snapshot.
+/// </summary>
 public sealed class SnapshotTests
 {
     private int _next;
@@ -24,8 +26,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void SnapshotInstall_FollowerDisconnected_CatchesUpBySnapshot()
-        => Run(Make(51), crash: false);
+    public void SnapshotInstall_FollowerDisconnected_CatchesUpBySnapshot() => Run(Make(51), crash: false);
 
     [Fact]
     public void SnapshotInstallUnreliable_LossAndReordering_InstalledWhole()
@@ -36,8 +37,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void SnapshotInstallCrash_FollowerCrashed_CatchesUpBySnapshot()
-        => Run(Make(53), crash: true);
+    public void SnapshotInstallCrash_FollowerCrashed_CatchesUpBySnapshot() => Run(Make(53), crash: true);
 
     [Fact]
     public void SnapshotAllCrash_AllNodesAtOnce_StatesSurvive()
@@ -132,6 +132,18 @@ public sealed class SnapshotTests
         cluster.RunUntil(() => cluster.HaveConverged(206), 10_000);
     }
 
-    private static InMemoryCluster Make(ulong seed, int size = 3)
-        => new(size, seed, new RaftOptions { Id = N1, Seed = 0, CatchUpBytes = 0 }) { SnapshotEvery = 10 };
+    private static InMemoryCluster Make(ulong seed, int size = 3) =>
+        new(
+            size,
+            seed,
+            new RaftOptions
+            {
+                Id = N1,
+                Seed = 0,
+                CatchUpBytes = 0,
+            }
+        )
+        {
+            SnapshotEvery = 10,
+        };
 }

@@ -44,10 +44,11 @@ public sealed class DurabilityTrackerTests
     }
 
     [Fact]
-    public void Persisted_UnknownToken_Throws()
-        => Assert.Throws<RaftInvariantException>(() => new DurabilityTracker(0).Persisted(new PersistToken(1), nowMs: 0));
+    public void Persisted_UnknownToken_Throws() =>
+        Assert.Throws<RaftInvariantException>(() => new DurabilityTracker(0).Persisted(new PersistToken(1), nowMs: 0));
 
-    // Catalogue 9: entry 5 of term 1 is being written, an entry of term 3 replaces it, and then the first write completes.
+    // Catalogue 9: entry 5 of term 1 is being written, an entry of term 3 replaces it, and then the first write
+    // completes.
     [Fact]
     public void Persisted_EntryReplacedMeanwhile_NewEntryIsNotDurable()
     {
@@ -114,7 +115,8 @@ public sealed class DurabilityTrackerTests
         Assert.Equal(35, tracker.StalledSinceMs);
     }
 
-    // Compared with a disk that remembers every entry: whatever the tracker calls durable must be on it, with the right term.
+    // Compared with a disk that remembers every entry: whatever the tracker calls durable must be on it, with the right
+    // term.
     [Fact]
     public void Tracker_RandomOperations_MatchesNaiveDisk()
     {
@@ -141,7 +143,9 @@ public sealed class DurabilityTrackerTests
                         unwrittenFrom = Math.Min(unwrittenFrom, from);
                         break;
                     case 2:
-                        underWay.Enqueue((tracker.Requested(log.Count, false, 0), unwrittenFrom, [.. log.Skip(unwrittenFrom)]));
+                        underWay.Enqueue(
+                            (tracker.Requested(log.Count, false, 0), unwrittenFrom, [.. log.Skip(unwrittenFrom)])
+                        );
                         unwrittenFrom = log.Count;
                         break;
                     case 3 when underWay.Count > 0:
@@ -158,7 +162,10 @@ public sealed class DurabilityTrackerTests
                     expected++;
                 }
 
-                Assert.True(tracker.DurableIndex <= expected, $"seed {seed}: {tracker.DurableIndex} claimed, {expected} on disk");
+                Assert.True(
+                    tracker.DurableIndex <= expected,
+                    $"seed {seed}: {tracker.DurableIndex} claimed, {expected} on disk"
+                );
                 if (underWay.Count == 0 && unwrittenFrom == log.Count)
                 {
                     Assert.Equal(expected, tracker.DurableIndex);

@@ -10,13 +10,29 @@ public sealed class EntryBatchTests
     [Fact]
     public void Seal_GoldenBytes()
     {
-        EntryBatch batch = EntryBatch.Seal(new EntryId(0x0102030405060708, 3), 1_000_000, EntryKind.Command, ["ab"u8.ToArray(), ReadOnlyMemory<byte>.Empty]);
+        EntryBatch batch = EntryBatch.Seal(
+            new EntryId(0x0102030405060708, 3),
+            1_000_000,
+            EntryKind.Command,
+            ["ab"u8.ToArray(), ReadOnlyMemory<byte>.Empty]
+        );
 
         string hex = Convert.ToHexString(batch.Bytes.Span);
         Assert.Equal(
-            "34000000" + "0100" + "0000" + "02000000" + "0807060504030201" + "0300000000000000" + "40420F0000000000"
-            + "02000000" + "01" + "6162" + "00000000" + "01",
-            hex[8..]);
+            "34000000"
+                + "0100"
+                + "0000"
+                + "02000000"
+                + "0807060504030201"
+                + "0300000000000000"
+                + "40420F0000000000"
+                + "02000000"
+                + "01"
+                + "6162"
+                + "00000000"
+                + "01",
+            hex[8..]
+        );
         Assert.Equal(batch.Crc, Crc32C.Compute(batch.Bytes.Span[4..]));
         Assert.Equal(batch.Crc, BinaryPrimitives.ReadUInt32LittleEndian(batch.Bytes.Span));
     }
@@ -25,9 +41,18 @@ public sealed class EntryBatchTests
     public void Seal_CommandWithAnOrigin_HasGoldenBytesAndReadsAsACommand()
     {
         EntryOrigin origin = new(new NodeId(7), 0x1122334455667788);
-        EntryBatch batch = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, ["ab"u8.ToArray(), "c"u8.ToArray()], origins: [origin, default]);
+        EntryBatch batch = EntryBatch.Seal(
+            new EntryId(1, 1),
+            0,
+            EntryKind.Command,
+            ["ab"u8.ToArray(), "c"u8.ToArray()],
+            origins: [origin, default]
+        );
 
-        Assert.Equal("0E000000" + "03" + "07000000" + "8877665544332211" + "6162" + "01000000" + "01" + "63", Convert.ToHexString(batch.Bytes.Span[40..]));
+        Assert.Equal(
+            "0E000000" + "03" + "07000000" + "8877665544332211" + "6162" + "01000000" + "01" + "63",
+            Convert.ToHexString(batch.Bytes.Span[40..])
+        );
         List<(EntryKind, EntryOrigin, string)> seen = [];
         foreach (Entry entry in EntryBatch.TryDecode(batch.Bytes, out _)!)
         {
@@ -56,19 +81,30 @@ public sealed class EntryBatchTests
     [Fact]
     public void TryDecode_SealedBatch_ReturnsSameEntries()
     {
-        EntryBatch sealedBatch = EntryBatch.Seal(new EntryId(10, 4), 77, EntryKind.Command, ["one"u8.ToArray(), "two"u8.ToArray()]);
+        EntryBatch sealedBatch = EntryBatch.Seal(
+            new EntryId(10, 4),
+            77,
+            EntryKind.Command,
+            ["one"u8.ToArray(), "two"u8.ToArray()]
+        );
 
         EntryBatch batch = EntryBatch.TryDecode(sealedBatch.Bytes, out string? error)!;
 
         Assert.Null(error);
-        Assert.Equal((10L, 11L, 4L, 77L, 2), (batch.FirstIndex, batch.LastIndex, batch.Term, batch.ClusterTimeMs, batch.Count));
+        Assert.Equal(
+            (10L, 11L, 4L, 77L, 2),
+            (batch.FirstIndex, batch.LastIndex, batch.Term, batch.ClusterTimeMs, batch.Count)
+        );
         var seen = new List<(EntryId, EntryKind, string)>();
         foreach (Entry entry in batch)
         {
             seen.Add((entry.Id, entry.Kind, Encoding.UTF8.GetString(entry.Payload)));
         }
 
-        Assert.Equal([(new EntryId(10, 4), EntryKind.Command, "one"), (new EntryId(11, 4), EntryKind.Command, "two")], seen);
+        Assert.Equal(
+            [(new EntryId(10, 4), EntryKind.Command, "one"), (new EntryId(11, 4), EntryKind.Command, "two")],
+            seen
+        );
     }
 
     [Fact]
@@ -101,7 +137,12 @@ public sealed class EntryBatchTests
     [InlineData(11, false)]
     public void TryCopy_Batch_CopiedOnlyIfWanted(long wantedAfter, bool isKept)
     {
-        EntryBatch sealedBatch = EntryBatch.Seal(new EntryId(10, 4), 77, EntryKind.Command, ["one"u8.ToArray(), "two"u8.ToArray()]);
+        EntryBatch sealedBatch = EntryBatch.Seal(
+            new EntryId(10, 4),
+            77,
+            EntryKind.Command,
+            ["one"u8.ToArray(), "two"u8.ToArray()]
+        );
         byte[] bytes = sealedBatch.Bytes.ToArray();
 
         Assert.True(EntryBatch.TryCopy(bytes, wantedAfter, out EntryRange range, out EntryBatch? batch));
@@ -128,7 +169,9 @@ public sealed class EntryBatchTests
     [InlineData(44, 3)] // too short for an origin
     public void TryDecode_InvalidFieldsWithValidChecksum_Refused(int offset, byte value)
     {
-        byte[] bytes = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, ["payload"u8.ToArray()]).Bytes.ToArray();
+        byte[] bytes = EntryBatch
+            .Seal(new EntryId(1, 1), 0, EntryKind.Command, ["payload"u8.ToArray()])
+            .Bytes.ToArray();
         bytes[offset] = value;
         BinaryPrimitives.WriteUInt32LittleEndian(bytes, Crc32C.Compute(bytes.AsSpan(4)));
 
@@ -140,7 +183,9 @@ public sealed class EntryBatchTests
     [Fact]
     public void TryDecode_LargestIndex_Refused()
     {
-        byte[] bytes = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, ["payload"u8.ToArray()]).Bytes.ToArray();
+        byte[] bytes = EntryBatch
+            .Seal(new EntryId(1, 1), 0, EntryKind.Command, ["payload"u8.ToArray()])
+            .Bytes.ToArray();
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(16), long.MaxValue);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes, Crc32C.Compute(bytes.AsSpan(4)));
 

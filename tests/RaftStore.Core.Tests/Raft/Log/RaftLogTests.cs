@@ -10,7 +10,10 @@ public sealed class RaftLogTests
     {
         var log = new RaftLog(new EntryId(7, 3), clusterTimeMs: 55, catchUpBytes: 0);
 
-        Assert.Equal((new EntryId(7, 3), 7L, 55L, 0L), (log.Last, log.AppliedIndex, log.LastClusterTimeMs, log.UnappliedBytes));
+        Assert.Equal(
+            (new EntryId(7, 3), 7L, 55L, 0L),
+            (log.Last, log.AppliedIndex, log.LastClusterTimeMs, log.UnappliedBytes)
+        );
         Assert.Equal(3, log.TermAt(7));
         Assert.Equal(-1, log.TermAt(6));
         Assert.Equal(-1, log.TermAt(8));
@@ -35,7 +38,10 @@ public sealed class RaftLogTests
         log.Append(Several(4, 1, term: 2));
         log.Append(Several(5, 4, term: 7));
 
-        Assert.Equal([0L, 2L, 2L, 2L, 2L, 7L, 7L, 7L, 7L, -1L], Enumerable.Range(0, 10).Select(index => log.TermAt(index)));
+        Assert.Equal(
+            [0L, 2L, 2L, 2L, 2L, 7L, 7L, 7L, 7L, -1L],
+            Enumerable.Range(0, 10).Select(index => log.TermAt(index))
+        );
         Assert.Equal([0, 0, 0, 1, 2, 2, 2, 2, 3], Enumerable.Range(1, 9).Select(index => log.PositionOf(index)));
     }
 
@@ -207,7 +213,10 @@ public sealed class RaftLogTests
                         break;
                 }
 
-                Assert.Equal(naive.Where(b => b.FirstIndex > applied).Sum(b => (long)b.LengthBytes), log.UnappliedBytes);
+                Assert.Equal(
+                    naive.Where(b => b.FirstIndex > applied).Sum(b => (long)b.LengthBytes),
+                    log.UnappliedBytes
+                );
                 Assert.Equal(naive.Count == 0 ? EntryId.Zero : naive[^1].Last, log.Last);
                 Assert.Equal(applied, log.AppliedIndex);
                 Assert.True(log.Base.Index <= applied);

@@ -9,14 +9,23 @@ public sealed class ConfigurationCodecTests
     private static readonly Configuration Sample = new(
         [new Member(N1, "a", "h:1", "")],
         [],
-        [new Member(N3, "ü", "h:3", "u") { Instance = 0x1122334455667788, AutoPromote = true, Replaces = N1 }],
-        Driver.IdOf(7));
+        [
+            new Member(N3, "ü", "h:3", "u")
+            {
+                Instance = 0x1122334455667788,
+                AutoPromote = true,
+                Replaces = N1,
+            },
+        ],
+        Driver.IdOf(7)
+    );
 
     private static readonly Configuration Placed = new(
         [new Member(N1, "a", "", "") { Placement = new("z", -2) }],
         [],
         [new Member(N2, "b", "", "") { IsReadReplica = true }],
-        N3);
+        N3
+    );
 
     [Fact]
     public void Encode_MembersWithPlacement_ReturnsGoldenBytesOfFormat2()
@@ -24,30 +33,82 @@ public sealed class ConfigurationCodecTests
         byte[] bytes = ConfigurationCodec.Encode(Placed);
 
         Assert.Equal(
-            "0200020003000000" + "01000000" + "01" + "00000000" + "0000000000000000" + "010061" + "0000" + "0000" + "FEFFFFFF" + "01007A"
-            + "02000000" + "08" + "00000000" + "0000000000000000" + "010062" + "0000" + "0000" + "00000000" + "0000",
-            Convert.ToHexString(bytes));
+            "0200020003000000"
+                + "01000000"
+                + "01"
+                + "00000000"
+                + "0000000000000000"
+                + "010061"
+                + "0000"
+                + "0000"
+                + "FEFFFFFF"
+                + "01007A"
+                + "02000000"
+                + "08"
+                + "00000000"
+                + "0000000000000000"
+                + "010062"
+                + "0000"
+                + "0000"
+                + "00000000"
+                + "0000",
+            Convert.ToHexString(bytes)
+        );
         Assert.Equal<Member>(Placed.Members, ConfigurationCodec.TryDecode(bytes)!.Members);
     }
 
     [Fact]
-    public void Encode_KnownConfiguration_ReturnsGoldenBytes()
-        => Assert.Equal(
-            "0100020007000000" + "01000000" + "01" + "00000000" + "0000000000000000" + "010061" + "0300683A31" + "0000"
-            + "03000000" + "04" + "01000000" + "8877665544332211" + "0200C3BC" + "0300683A33" + "010075",
-            Convert.ToHexString(ConfigurationCodec.Encode(Sample)));
+    public void Encode_KnownConfiguration_ReturnsGoldenBytes() =>
+        Assert.Equal(
+            "0100020007000000"
+                + "01000000"
+                + "01"
+                + "00000000"
+                + "0000000000000000"
+                + "010061"
+                + "0300683A31"
+                + "0000"
+                + "03000000"
+                + "04"
+                + "01000000"
+                + "8877665544332211"
+                + "0200C3BC"
+                + "0300683A33"
+                + "010075",
+            Convert.ToHexString(ConfigurationCodec.Encode(Sample))
+        );
 
     [Fact]
     public void Encode_SpareAndAVacancy_ReturnsGoldenBytes()
     {
-        Configuration waiting = new([new Member(N1, "a", "", "")], [], [new Member(N2, "b", "", "") { AutoPromote = true, IsSpare = true }], N3, 3);
+        Configuration waiting = new(
+            [new Member(N1, "a", "", "")],
+            [],
+            [new Member(N2, "b", "", "") { AutoPromote = true, IsSpare = true }],
+            N3,
+            3
+        );
 
         byte[] bytes = ConfigurationCodec.Encode(waiting);
 
         Assert.Equal(
-            "0103020003000000" + "01000000" + "01" + "00000000" + "0000000000000000" + "010061" + "0000" + "0000"
-            + "02000000" + "14" + "00000000" + "0000000000000000" + "010062" + "0000" + "0000",
-            Convert.ToHexString(bytes));
+            "0103020003000000"
+                + "01000000"
+                + "01"
+                + "00000000"
+                + "0000000000000000"
+                + "010061"
+                + "0000"
+                + "0000"
+                + "02000000"
+                + "14"
+                + "00000000"
+                + "0000000000000000"
+                + "010062"
+                + "0000"
+                + "0000",
+            Convert.ToHexString(bytes)
+        );
         Assert.Equal(3, ConfigurationCodec.TryDecode(bytes)!.WantedVoters);
         Assert.Equal<Member>(waiting.Members, ConfigurationCodec.TryDecode(bytes)!.Members);
     }

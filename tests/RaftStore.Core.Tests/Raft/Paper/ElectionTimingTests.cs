@@ -26,7 +26,15 @@ public sealed class ElectionTimingTests
     [InlineData(3, 200, 400)]
     public void FirstTimeout_Shortened_OnlyAfterARestart(long term, long minMs, long maxMs)
     {
-        var node = new Driver(term: term, options: new RaftOptions { Id = N1, Seed = 1, ShortensFirstElection = true });
+        var node = new Driver(
+            term: term,
+            options: new RaftOptions
+            {
+                Id = N1,
+                Seed = 1,
+                ShortensFirstElection = true,
+            }
+        );
 
         Assert.InRange(TimeToCampaign(node), minMs, maxMs);
 

@@ -36,19 +36,26 @@ public sealed class Figure2AllServersTests
     }
 
     public static TheoryData<Message> OfTerm9() =>
-    [
-        new VoteRequest(N2, N1, 9, EntryId.Zero),
-        new VoteResponse(N2, N1, 9, false),
-        new PreVoteResponse(N2, N1, 9, false),
-        AppendFrom(N2, 9, EntryId.Zero, 0),
-        new AppendEntriesResponse(N2, N1, 9, false, 0, 0, EntryId.Zero),
-        HeartbeatFrom(N2, 9),
-        HeartbeatResponseFrom(N2, 9),
-        new ReadIndexRequest(N2, N1, 9, new ReadId(1)),
-        new ReadIndexResponse(N2, N1, 9, new ReadId(1), 0),
-        new InstallSnapshot(N2, N1, 9, new SnapshotMetadata(new EntryId(5, 5), 0, ConfigurationOf(3), 1), 0, new byte[1]),
-        new InstallSnapshotResponse(N2, N1, 9, new EntryId(5, 5), 0),
-    ];
+        [
+            new VoteRequest(N2, N1, 9, EntryId.Zero),
+            new VoteResponse(N2, N1, 9, false),
+            new PreVoteResponse(N2, N1, 9, false),
+            AppendFrom(N2, 9, EntryId.Zero, 0),
+            new AppendEntriesResponse(N2, N1, 9, false, 0, 0, EntryId.Zero),
+            HeartbeatFrom(N2, 9),
+            HeartbeatResponseFrom(N2, 9),
+            new ReadIndexRequest(N2, N1, 9, new ReadId(1)),
+            new ReadIndexResponse(N2, N1, 9, new ReadId(1), 0),
+            new InstallSnapshot(
+                N2,
+                N1,
+                9,
+                new SnapshotMetadata(new EntryId(5, 5), 0, ConfigurationOf(3), 1),
+                0,
+                new byte[1]
+            ),
+            new InstallSnapshotResponse(N2, N1, 9, new EntryId(5, 5), 0),
+        ];
 
     [Theory]
     [MemberData(nameof(OfTerm9), DisableDiscoveryEnumeration = true)]

@@ -14,7 +14,9 @@ public sealed class Figure2AppendEntriesTests
     {
         var node = new Driver(term: 5, logTerms: [1]);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 4, new EntryId(1, 1), 1, Batch(2, 4)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(
+            AppendFrom(N2, 4, new EntryId(1, 1), 1, Batch(2, 4))
+        );
 
         Assert.False(response.Success);
         Assert.Equal(5, response.Term);
@@ -30,7 +32,8 @@ public sealed class Figure2AppendEntriesTests
         Driver node = new Driver(logTerms: [1, 1, 2]).Following(2, 4);
 
         AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(
-            AppendFrom(N2, 4, new EntryId(prevLogIndex, prevLogTerm), 0, Batch(prevLogIndex + 1, 4)));
+            AppendFrom(N2, 4, new EntryId(prevLogIndex, prevLogTerm), 0, Batch(prevLogIndex + 1, 4))
+        );
 
         Assert.False(response.Success);
         Assert.Equal(prevLogIndex, response.PrevLogIndex);
@@ -54,7 +57,9 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 1, new EntryId(1, 1), 0, Batch(2, 1)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(
+            AppendFrom(N2, 1, new EntryId(1, 1), 0, Batch(2, 1))
+        );
 
         Assert.False(response.Success);
         Assert.Equal(EntryId.Zero, response.Hint);
@@ -74,13 +79,16 @@ public sealed class Figure2AppendEntriesTests
         Assert.Equal(2, node.Raft.DurableIndex);
     }
 
-    // Catalogue 5: "if an existing entry conflicts": without a conflict nothing is deleted, however short the message is.
+    // Catalogue 5: "if an existing entry conflicts": without a conflict nothing is deleted, however short the message
+    // is.
     [Fact]
     public void Step3_LateMessageWithOldPrefix_SuffixStays()
     {
         Driver node = new Driver(logTerms: [1, 1, 2, 2, 2]).Following(2, 4);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 4, new EntryId(1, 1), 0, Batch(2, 1)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(
+            AppendFrom(N2, 4, new EntryId(1, 1), 0, Batch(2, 1))
+        );
 
         Assert.Equal(new EntryId(5, 2), node.Raft.LastEntry);
         Assert.Equal(5, node.Raft.DurableIndex);
@@ -152,7 +160,9 @@ public sealed class Figure2AppendEntriesTests
         Driver node = new Driver(logTerms: [1]).Following(2, 1);
         node.Step(AppendFrom(N2, 1, new EntryId(1, 1), 1, Batch(2, 1)));
 
-        LostEntriesException lost = Assert.Throws<LostEntriesException>(() => node.Raft.Step(new Heartbeat(N2, N1, 1, 2, 0, -1, 0, 99)));
+        LostEntriesException lost = Assert.Throws<LostEntriesException>(() =>
+            node.Raft.Step(new Heartbeat(N2, N1, 1, 2, 0, -1, 0, 99))
+        );
 
         Assert.Contains("to entry 2, but the log ends at entry 1", lost.Message);
         Assert.Equal(1, node.Raft.CommitIndex);
@@ -221,11 +231,18 @@ public sealed class Figure2AppendEntriesTests
     [InlineData(5, 4, 4, 2)] // at index 5 stands term 2: nothing from there on matches
     [InlineData(2, 3, 1, 1)]
     [InlineData(1, 2, 0, 0)]
-    public void Results_Refusal_HintIsTheLastEntryThatCanMatch(long prevLogIndex, long prevLogTerm, long hintIndex, long hintTerm)
+    public void Results_Refusal_HintIsTheLastEntryThatCanMatch(
+        long prevLogIndex,
+        long prevLogTerm,
+        long hintIndex,
+        long hintTerm
+    )
     {
         Driver node = new Driver(logTerms: [1, 1, 1, 2, 2, 3]).Following(2, 9);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 9, new EntryId(prevLogIndex, prevLogTerm), 0));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(
+            AppendFrom(N2, 9, new EntryId(prevLogIndex, prevLogTerm), 0)
+        );
 
         Assert.False(response.Success);
         Assert.Equal(new EntryId(hintIndex, hintTerm), response.Hint);

@@ -4,7 +4,9 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests.Paper;
 
-/// <summary>Figure 2 of the paper, box "Rules for Servers", candidates (with the pre-vote of thesis §9.6 before).</summary>
+/// <summary>
+/// Figure 2 of the paper, box "Rules for Servers", candidates (with the pre-vote of thesis §9.6 before).
+/// </summary>
 public sealed class Figure2CandidateTests
 {
     [Fact]

@@ -43,7 +43,14 @@ public sealed class Figure2LeaderTests
     [Fact]
     public void Heartbeat_WindowFull_IsStillSent()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = N1, Seed = 1, MaxInflightMessages = 1 }).Elected();
+        Driver node = new Driver(
+            options: new RaftOptions
+            {
+                Id = N1,
+                Seed = 1,
+                MaxInflightMessages = 1,
+            }
+        ).Elected();
         node.Propose("a");
         node.Propose("b");
         Assert.Single(node.SentTo<AppendEntries>(2));

@@ -51,7 +51,12 @@ public sealed class Figure2StateTests
     [Fact]
     public void PersistentState_LogAboveDurableTerm_RefusesToStart()
     {
-        var initial = new RaftInitialState { Configuration = ConfigurationOf(3), HardState = new HardState(1, NodeId.None), Batches = [Batch(1, 2)] };
+        var initial = new RaftInitialState
+        {
+            Configuration = ConfigurationOf(3),
+            HardState = new HardState(1, NodeId.None),
+            Batches = [Batch(1, 2)],
+        };
 
         Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, initial));
     }

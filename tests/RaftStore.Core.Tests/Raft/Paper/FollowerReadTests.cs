@@ -5,8 +5,10 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests.Paper;
 
-/// <summary>Thesis §6.4, with one round trip less: a follower that asks for its leader's commit index shows that it still follows that leader. If the two are a
-/// majority, nobody else needs to be asked.</summary>
+/// <summary>
+/// Thesis §6.4, with one round trip less: a follower that asks for its leader's commit index shows that it still
+/// follows that leader. If the two are a majority, nobody else needs to be asked.
+/// </summary>
 public sealed class FollowerReadTests
 {
     private static readonly ReadId Id = new(5);
@@ -18,7 +20,10 @@ public sealed class FollowerReadTests
     {
         Driver node = new Driver().Elected();
 
-        Assert.Equal((Id, 1L), (node.StepFor<ReadIndexResponse>(FollowerRequest).Id, node.Only<ReadIndexResponse>().Index));
+        Assert.Equal(
+            (Id, 1L),
+            (node.StepFor<ReadIndexResponse>(FollowerRequest).Id, node.Only<ReadIndexResponse>().Index)
+        );
         Assert.Empty(node.Sent.OfType<Heartbeat>());
     }
 
@@ -49,7 +54,12 @@ public sealed class FollowerReadTests
     public void FollowerRequest_OfALearner_NeedsARound()
     {
         Member[] members = [.. ConfigurationOf(4).Members];
-        Configuration configuration = new([members[0], members[2], members[3]], outgoing: [], learners: [members[1]], N5);
+        Configuration configuration = new(
+            [members[0], members[2], members[3]],
+            outgoing: [],
+            learners: [members[1]],
+            N5
+        );
         Driver node = new Driver(size: 4, configuration: configuration).Elected();
         node.Forget();
 
@@ -58,7 +68,8 @@ public sealed class FollowerReadTests
         Assert.Empty(node.Sent.OfType<ReadIndexResponse>());
     }
 
-    // The leader of term 1 was paused while node 2 voted for another one. Whatever node 2 asked before that vote is no proof for a read after it.
+    // The leader of term 1 was paused while node 2 voted for another one. Whatever node 2 asked before that vote is no
+    // proof for a read after it.
     [Fact]
     public void FollowerRequest_OfALaterTerm_EndsTheLeadership()
     {

@@ -126,7 +126,10 @@ public sealed class JointConsensusTests
         return new Configuration([.. voters.Select(Of)], [.. old.Select(Of)], [], Driver.IdOf(9));
     }
 
-    /// <summary>Node 1 leads with a joint configuration from its log; everything before its no-op looks as if an earlier leader had written it.</summary>
+    /// <summary>
+    /// Node 1 leads with a joint configuration from its log; everything before its no-op looks as if an earlier leader
+    /// had written it.
+    /// </summary>
     private static Driver LeaderOf(Configuration joint)
     {
         var leader = new Driver(term: 1, configuration: joint);

@@ -78,7 +78,9 @@ public sealed class LeadershipTransferTests
         Assert.Equal(RaftRole.Candidate, follower.Raft.Role);
         follower.Sync();
 
-        Assert.All(follower.Sent.OfType<VoteRequest>(), request => Assert.Equal((2L, true), (request.Term, request.IsTransfer)));
+        Assert.All(follower.Sent.OfType<VoteRequest>(), request =>
+            Assert.Equal((2L, true), (request.Term, request.IsTransfer))
+        );
         Assert.Empty(follower.Sent.OfType<PreVoteRequest>());
     }
 
@@ -95,7 +97,12 @@ public sealed class LeadershipTransferTests
     [Fact]
     public void Section3_10_TimeoutNowForALearner_Ignored()
     {
-        var configuration = new Configuration([.. Driver.ConfigurationOf(2).Voters], [], [new Member(N3, "n3", "", "")], NodeId.None);
+        var configuration = new Configuration(
+            [.. Driver.ConfigurationOf(2).Voters],
+            [],
+            [new Member(N3, "n3", "", "")],
+            NodeId.None
+        );
         Driver learner = new Driver(id: 3, configuration: configuration).Following(1, 1);
 
         learner.Step(new TimeoutNow(N1, learner.Id, 1));

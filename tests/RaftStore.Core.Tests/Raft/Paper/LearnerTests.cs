@@ -21,12 +21,22 @@ public sealed class LearnerTests
         Assert.Equal(leader.Raft.LastEntry.Index, leader.Raft.CommitIndex);
     }
 
-    // It may have the only log that can win, and an older one may need its vote. See the scenario membership-half-promoted.txt.
+    // It may have the only log that can win, and an older one may need its vote. See the scenario
+    // membership-half-promoted.txt.
     [Fact]
     public void Section4_2_1_Learner_LongWithoutLeader_Campaigns()
     {
         var learner = new Driver(id: 4);
-        learner.Step(Driver.Append(1, 4, 1, EntryId.Zero, 0, MembershipTests.ConfigurationBatch(1, 1, MembershipTests.WithLearner().Raft.Configuration)));
+        learner.Step(
+            Driver.Append(
+                1,
+                4,
+                1,
+                EntryId.Zero,
+                0,
+                MembershipTests.ConfigurationBatch(1, 1, MembershipTests.WithLearner().Raft.Configuration)
+            )
+        );
         learner.Sync();
         learner.Forget();
 
@@ -46,13 +56,25 @@ public sealed class LearnerTests
     public void Section4_2_1_LearnerLeads_TransfersLeadershipAfterFirstCommit()
     {
         var learner = new Driver(id: 4, size: 3);
-        learner.Step(Driver.Append(1, 4, 1, EntryId.Zero, 0, MembershipTests.ConfigurationBatch(1, 1, MembershipTests.WithLearner().Raft.Configuration)));
+        learner.Step(
+            Driver.Append(
+                1,
+                4,
+                1,
+                EntryId.Zero,
+                0,
+                MembershipTests.ConfigurationBatch(1, 1, MembershipTests.WithLearner().Raft.Configuration)
+            )
+        );
         learner.Sync();
         learner.Elapse(4001);
         learner.ElapseUntil(RaftRole.PreCandidate);
-        void Vote(uint voter)
-            => learner.Step(learner.Raft.Role == RaftRole.PreCandidate
-            ? new PreVoteResponse(Driver.IdOf(voter), learner.Id, 2, true) : new VoteResponse(Driver.IdOf(voter), learner.Id, 2, true));
+        void Vote(uint voter) =>
+            learner.Step(
+                learner.Raft.Role == RaftRole.PreCandidate
+                    ? new PreVoteResponse(Driver.IdOf(voter), learner.Id, 2, true)
+                    : new VoteResponse(Driver.IdOf(voter), learner.Id, 2, true)
+            );
 
         Vote(1);
         Assert.Equal(RaftRole.PreCandidate, learner.Raft.Role);

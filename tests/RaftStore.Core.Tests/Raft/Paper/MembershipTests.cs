@@ -10,7 +10,14 @@ namespace RaftStore.Raft.Tests.Paper;
 /// <summary>Thesis chapter 4 without its section 4.3, a test per statement.</summary>
 public sealed class MembershipTests
 {
-    internal static readonly LearnerAddition Newcomer = new("n4", "127.0.0.1:7504", "", AutoPromote: false, NodeId.None, Instance: 44);
+    internal static readonly LearnerAddition Newcomer = new(
+        "n4",
+        "127.0.0.1:7504",
+        "",
+        AutoPromote: false,
+        NodeId.None,
+        Instance: 44
+    );
 
     [Fact]
     public void Section4_1_Configuration_TakesEffectWhenAppended()
@@ -43,12 +50,15 @@ public sealed class MembershipTests
     public void Section4_1_UncommittedConfiguration_SurvivesRestartAndReverts()
     {
         Configuration four = Driver.ConfigurationOf(4);
-        var raft = new RaftNode(new RaftOptions { Id = N2, Seed = 2 }, new RaftInitialState
-        {
-            Configuration = Driver.ConfigurationOf(3),
-            HardState = new HardState(1, NodeId.None),
-            Batches = [Driver.Batch(1, 1), ConfigurationBatch(2, 1, four)],
-        });
+        var raft = new RaftNode(
+            new RaftOptions { Id = N2, Seed = 2 },
+            new RaftInitialState
+            {
+                Configuration = Driver.ConfigurationOf(3),
+                HardState = new HardState(1, NodeId.None),
+                Batches = [Driver.Batch(1, 1), ConfigurationBatch(2, 1, four)],
+            }
+        );
         Assert.Equal(4, raft.Configuration.Voters.Length);
 
         raft.Step(Driver.Append(3, 2, 2, new EntryId(1, 1), 0, Driver.Batch(2, 2)));
@@ -71,7 +81,10 @@ public sealed class MembershipTests
         Driver leader = new Driver().Elected();
         leader.Change(Newcomer);
 
-        Assert.Equal(MembershipStatus.ChangePending, leader.Change(new MemberUpdate(N2, null, "http://x", null)).Status);
+        Assert.Equal(
+            MembershipStatus.ChangePending,
+            leader.Change(new MemberUpdate(N2, null, "http://x", null)).Status
+        );
 
         leader.Sync();
         leader.Acknowledge(2, leader.Raft.LastEntry.Index);
@@ -79,7 +92,8 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void Section4_1_NotTheLeader_ChangeIsRefused() => Assert.Equal(MembershipStatus.NotLeader, new Driver().Following(2, 1).Change(Newcomer).Status);
+    public void Section4_1_NotTheLeader_ChangeIsRefused() =>
+        Assert.Equal(MembershipStatus.NotLeader, new Driver().Following(2, 1).Change(Newcomer).Status);
 
     [Fact]
     public void Section4_2_2_LeaderRemovesItself_StepsDownOnceCommitted()
@@ -117,13 +131,22 @@ public sealed class MembershipTests
         RaftNode Restarted(long commitIndex)
         {
             EntryBatch[] batches = [ConfigurationBatch(1, 1, joint), ConfigurationBatch(2, 1, joint.Leave())];
-            var initial = new RaftInitialState { Configuration = two, HardState = new HardState(1, NodeId.None), Batches = batches, CommitIndex = commitIndex };
+            var initial = new RaftInitialState
+            {
+                Configuration = two,
+                HardState = new HardState(1, NodeId.None),
+                Batches = batches,
+                CommitIndex = commitIndex,
+            };
             var raft = new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, initial);
             raft.Tick(5000);
             return raft;
         }
 
-        Assert.Equal(N2, Assert.IsType<PreVoteRequest>(Assert.Single(Restarted(commitIndex: 1).TakeReady().Messages)).To);
+        Assert.Equal(
+            N2,
+            Assert.IsType<PreVoteRequest>(Assert.Single(Restarted(commitIndex: 1).TakeReady().Messages)).To
+        );
         Assert.Equal(RaftRole.Follower, Restarted(commitIndex: 2).Role);
     }
 
@@ -166,7 +189,10 @@ public sealed class MembershipTests
     [Fact]
     public void Section4_2_3_RemovedServerCampaigns_Ignored()
     {
-        Driver follower = new Driver(id: 2, configuration: new Configuration([.. Driver.ConfigurationOf(3).Voters], [], [], Driver.IdOf(6))).Following(1, 1);
+        Driver follower = new Driver(
+            id: 2,
+            configuration: new Configuration([.. Driver.ConfigurationOf(3).Voters], [], [], Driver.IdOf(6))
+        ).Following(1, 1);
         for (int i = 0; i < 99; i++)
         {
             follower.Elapse(10);
@@ -226,7 +252,9 @@ public sealed class MembershipTests
         leader.KeepUp(200, 2);
 
         // Member 3 is dead; its replacement has its name and address.
-        MembershipResult added = leader.Change(new LearnerAddition("n3", "127.0.0.1:7503", "", AutoPromote: true, N3, Instance: 7));
+        MembershipResult added = leader.Change(
+            new LearnerAddition("n3", "127.0.0.1:7503", "", AutoPromote: true, N3, Instance: 7)
+        );
         Assert.Equal((MembershipStatus.Appended, N4), (added.Status, added.Member));
         leader.KeepUp(1500, 2, 4);
 
@@ -272,7 +300,12 @@ public sealed class MembershipTests
     {
         Driver leader = WithLearner();
         leader.KeepUp(1500, 2, 3, 4);
-        leader.Step(new HeartbeatResponse(N4, leader.Id, leader.Raft.Term, 1, leader.NowMs, 0) { Capacity = new Capacity(InLog: false, InMemory: true) });
+        leader.Step(
+            new HeartbeatResponse(N4, leader.Id, leader.Raft.Term, 1, leader.NowMs, 0)
+            {
+                Capacity = new Capacity(InLog: false, InMemory: true),
+            }
+        );
 
         Assert.Equal(MembershipStatus.TooSmall, leader.Change(new LearnerPromotion(N4)).Status);
     }
@@ -315,7 +348,10 @@ public sealed class MembershipTests
         Driver leader = new Driver().Elected();
 
         Assert.Equal(MembershipStatus.NameOrAddressTaken, leader.Change(Newcomer with { Name = "n2" }).Status);
-        Assert.Equal(MembershipStatus.NameOrAddressTaken, leader.Change(Newcomer with { PeerAddress = "127.0.0.1:7502" }).Status);
+        Assert.Equal(
+            MembershipStatus.NameOrAddressTaken,
+            leader.Change(Newcomer with { PeerAddress = "127.0.0.1:7502" }).Status
+        );
         Assert.Equal(MembershipStatus.NoSuchMember, leader.Change(Newcomer with { Replaces = Driver.IdOf(9) }).Status);
     }
 
@@ -324,7 +360,10 @@ public sealed class MembershipTests
     {
         Driver leader = WithLearner();
 
-        Assert.Equal(MembershipStatus.ClaimedByAnother, leader.Change(new MemberUpdate(N4, null, null, Instance: 45)).Status);
+        Assert.Equal(
+            MembershipStatus.ClaimedByAnother,
+            leader.Change(new MemberUpdate(N4, null, null, Instance: 45)).Status
+        );
         Assert.Equal(MembershipStatus.Unchanged, leader.Change(new MemberUpdate(N4, null, null, Instance: 44)).Status);
         Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberUpdate(N3, null, null, Instance: 33)).Status);
     }
@@ -333,7 +372,8 @@ public sealed class MembershipTests
     [Fact]
     public void Snapshot_Installed_NextSnapshotHasItsConfiguration()
     {
-        Configuration configuration = WithLearner().Raft.Configuration, handedOn = configuration;
+        Configuration configuration = WithLearner().Raft.Configuration,
+            handedOn = configuration;
         foreach (uint id in (uint[])[2, 3])
         {
             var node = new Driver(id: id);
@@ -366,6 +406,11 @@ public sealed class MembershipTests
         return leader;
     }
 
-    internal static EntryBatch ConfigurationBatch(long index, long term, Configuration configuration)
-        => EntryBatch.Seal(new EntryId(index, term), 0, EntryKind.Configuration, [ConfigurationCodec.Encode(configuration)]);
+    internal static EntryBatch ConfigurationBatch(long index, long term, Configuration configuration) =>
+        EntryBatch.Seal(
+            new EntryId(index, term),
+            0,
+            EntryKind.Configuration,
+            [ConfigurationCodec.Encode(configuration)]
+        );
 }

@@ -17,7 +17,9 @@ public sealed class PreVoteTests
         Assert.Equal(3, node.Raft.Term);
         Assert.Empty(node.Writes);
         Assert.Equal(2, node.Sent.Count);
-        Assert.All(node.Sent.Cast<PreVoteRequest>(), request => Assert.Equal((4L, new EntryId(2, 3)), (request.Term, request.LastLog)));
+        Assert.All(node.Sent.Cast<PreVoteRequest>(), request =>
+            Assert.Equal((4L, new EntryId(2, 3)), (request.Term, request.LastLog))
+        );
     }
 
     [Theory]
@@ -29,7 +31,9 @@ public sealed class PreVoteTests
     {
         var node = new Driver(term: 5, logTerms: [1, 2, 2]);
 
-        PreVoteResponse response = node.StepFor<PreVoteResponse>(new PreVoteRequest(N2, N1, 6, new EntryId(lastIndex, lastTerm)));
+        PreVoteResponse response = node.StepFor<PreVoteResponse>(
+            new PreVoteRequest(N2, N1, 6, new EntryId(lastIndex, lastTerm))
+        );
 
         Assert.Equal((isGranted, isGranted ? 6 : 5), (response.VoteGranted, response.Term));
     }

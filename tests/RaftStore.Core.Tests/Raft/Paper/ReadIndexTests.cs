@@ -189,7 +189,15 @@ public sealed class ReadIndexTests
     [Fact]
     public void Reads_AboveLimit_FailAtOnce()
     {
-        Driver node = new Driver(size: 5, options: new RaftOptions { Id = N1, Seed = 1, MaxPendingReads = 2 }).Elected();
+        Driver node = new Driver(
+            size: 5,
+            options: new RaftOptions
+            {
+                Id = N1,
+                Seed = 1,
+                MaxPendingReads = 2,
+            }
+        ).Elected();
         node.ReadIndex();
         node.ReadIndex();
 
@@ -342,6 +350,6 @@ public sealed class ReadIndexTests
         }
     }
 
-    private static void Respond(Driver node, uint follower, long round)
-        => node.Step(new HeartbeatResponse(IdOf(follower), N1, node.Raft.Term, round, 0, 0));
+    private static void Respond(Driver node, uint follower, long round) =>
+        node.Step(new HeartbeatResponse(IdOf(follower), N1, node.Raft.Term, round, 0, 0));
 }

@@ -5,7 +5,10 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Quorum;
 
-/// <summary>Joint majorities compared with a naive implementation: every pair of voter sets out of five nodes, every set of responses.</summary>
+/// <summary>
+/// Joint majorities compared with a naive implementation: every pair of voter sets out of five nodes, every set of
+/// responses.
+/// </summary>
 public sealed class JointQuorumTests
 {
     private const int Nodes = 5;
@@ -26,7 +29,10 @@ public sealed class JointQuorumTests
                         tally.OnResponse(id, Ids(granted).Contains(id));
                     }
 
-                    Assert.Equal(IsMajority(voters, granted) && (outgoing == 0 || IsMajority(outgoing, granted)), tally.IsWon);
+                    Assert.Equal(
+                        IsMajority(voters, granted) && (outgoing == 0 || IsMajority(outgoing, granted)),
+                        tally.IsWon
+                    );
                 }
             }
         }
@@ -57,11 +63,12 @@ public sealed class JointQuorumTests
         return new Configuration([.. Members(voters)], [.. Members(outgoing)], [.. Members(learners)], Driver.IdOf(20));
     }
 
-    private static IEnumerable<Member> Members(uint set) => Ids(set).Select(id => new Member(id, $"n{id}", $"h:{id}", "") { Instance = id.Value });
+    private static IEnumerable<Member> Members(uint set) =>
+        Ids(set).Select(id => new Member(id, $"n{id}", $"h:{id}", "") { Instance = id.Value });
 
-    private static IEnumerable<NodeId> Ids(uint set)
-        => Enumerable.Range(0, Nodes).Where(bit => (set & (1u << bit)) != 0).Select(bit => new NodeId((uint)bit + 1));
+    private static IEnumerable<NodeId> Ids(uint set) =>
+        Enumerable.Range(0, Nodes).Where(bit => (set & (1u << bit)) != 0).Select(bit => new NodeId((uint)bit + 1));
 
-    private static bool IsMajority(uint voters, uint granted)
-        => 2 * BitOperations.PopCount(voters & granted) > BitOperations.PopCount(voters);
+    private static bool IsMajority(uint voters, uint granted) =>
+        2 * BitOperations.PopCount(voters & granted) > BitOperations.PopCount(voters);
 }

@@ -14,7 +14,8 @@ public sealed class MajorityTests
     [InlineData(5, 3)]
     [InlineData(6, 4)]
     [InlineData(7, 4)]
-    public void Of_NumberOfVoters_IsMoreThanHalf(int voters, int expected) => Assert.Equal(expected, Majority.Of(voters));
+    public void Of_NumberOfVoters_IsMoreThanHalf(int voters, int expected) =>
+        Assert.Equal(expected, Majority.Of(voters));
 
     // Any two majorities share a voter: all of Raft relies on this.
     [Fact]
@@ -44,8 +45,7 @@ public sealed class MajorityTests
             long[] copy = [.. values];
             Assert.Equal(NaiveReached(values), Majority.Reached(copy));
             Assert.Equal(values.Order(), copy.Order());
-        }
-        while (Next(values, highest));
+        } while (Next(values, highest));
     }
 
     [Fact]
@@ -87,8 +87,8 @@ public sealed class MajorityTests
     }
 
     // The definition: the highest value that more than half have reached.
-    private static long NaiveReached(long[] values)
-        => values.Where(candidate => 2 * values.Count(value => value >= candidate) > values.Length).Max();
+    private static long NaiveReached(long[] values) =>
+        values.Where(candidate => 2 * values.Count(value => value >= candidate) > values.Length).Max();
 
     private static bool Next(long[] values, int highest)
     {

@@ -9,7 +9,9 @@ namespace RaftStore.Raft.Tests.Roles;
 /// <summary>Elections on evidence of the leader's death (ADR 32).</summary>
 public sealed class FailoverTests
 {
-    /// <summary>A few message delays and disk writes, plus the grace period. A second attempt would take a heartbeat interval.</summary>
+    /// <summary>
+    /// A few message delays and disk writes, plus the grace period. A second attempt would take a heartbeat interval.
+    /// </summary>
     private const int QuickMs = 90;
 
     [Fact]
@@ -80,7 +82,10 @@ public sealed class FailoverTests
     public void Evidence_OnALearner_OnlyForgetsTheLeader()
     {
         Configuration four = ConfigurationOf(4);
-        Driver node = new Driver(id: 4, configuration: new Configuration(four.Voters[..3], [], four.Voters[3..], NodeId.None)).Following(3, 1);
+        Driver node = new Driver(
+            id: 4,
+            configuration: new Configuration(four.Voters[..3], [], four.Voters[3..], NodeId.None)
+        ).Following(3, 1);
 
         Report(node, down: 3);
 
@@ -92,7 +97,11 @@ public sealed class FailoverTests
     public void Evidence_JointConfigurationWithoutAnOldMajority_IsIgnored()
     {
         Configuration five = ConfigurationOf(5);
-        Driver node = new Driver(5, id: 3, configuration: new Configuration(five.Voters[2..], five.Voters[..3], [], NodeId.None)).Following(1, 1);
+        Driver node = new Driver(
+            5,
+            id: 3,
+            configuration: new Configuration(five.Voters[2..], five.Voters[..3], [], NodeId.None)
+        ).Following(1, 1);
 
         Report(node, down: 2);
         Report(node, down: 1);
@@ -109,13 +118,15 @@ public sealed class FailoverTests
     [InlineData(1, -1, 1, false)]
     public void Rival_OfAPreCandidate_IsRankedByLogThenPriorityThenId(uint rival, int longerBy, int higherBy, bool wins)
     {
-        Configuration members = ConfigurationOf(5).Map(member => member with { Placement = new("", member.Id.Value == rival ? 5 + higherBy : 5) });
+        Configuration members = ConfigurationOf(5)
+            .Map(member => member with { Placement = new("", member.Id.Value == rival ? 5 + higherBy : 5) });
         Driver node = new Driver(5, id: 2, term: 1, logTerms: [1, 1], configuration: members).Following(5, 1);
         Report(node, down: 5);
 
         Assert.Equal(wins, Grants(node, rival, new EntryId(2 + longerBy, 1)));
 
-        // The loser withdraws. The winner asks again, because its first request may have come before the rival's evidence.
+        // The loser withdraws. The winner asks again, because its first request may have come before the rival's
+        // evidence.
         Assert.Equal(wins ? RaftRole.Follower : RaftRole.PreCandidate, node.Raft.Role);
         Assert.Equal(wins ? 0 : 1, node.SentTo<PreVoteRequest>(rival).Count());
     }

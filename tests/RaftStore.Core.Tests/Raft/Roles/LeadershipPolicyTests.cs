@@ -7,7 +7,8 @@ namespace RaftStore.Raft.Tests.Roles;
 /// <summary>Who leads (ADR 33). Node 1 leads at the start of each test.</summary>
 public sealed class LeadershipPolicyTests
 {
-    private const int Second = 1000, Minute = 60 * Second;
+    private const int Second = 1000,
+        Minute = 60 * Second;
 
     private InMemoryCluster _cluster = null!;
     private long _firstTerm;
@@ -27,7 +28,10 @@ public sealed class LeadershipPolicyTests
     public void Leader_SlowLinks_TransfersOnceWithinTenSeconds(int voters, int outMs, int inMs)
     {
         Start(voters);
-        _cluster.ExtraDelayMs = message => message.From.Value == 1 ? outMs : message.To.Value == 1 ? inMs : 0;
+        _cluster.ExtraDelayMs = message =>
+            message.From.Value == 1 ? outMs
+            : message.To.Value == 1 ? inMs
+            : 0;
 
         RunWithWrites(10 * Second);
         Assert.True(Leader > 1, _cluster.Describe());
@@ -90,7 +94,8 @@ public sealed class LeadershipPolicyTests
         _cluster.ExtraDelayMs = message => _cluster[(int)message.From.Value].Raft!.Role == RaftRole.Leader ? 200 : 0;
         _cluster.Run(3 * Minute);
 
-        // Without the backoff, leadership would move every five seconds. With it, each node leads for 5, 11 and 35 seconds, after node 1's first term.
+        // Without the backoff, leadership would move every five seconds. With it, each node leads for 5, 11 and 35
+        // seconds, after node 1's first term.
         Assert.InRange(Elections, 2, 10);
     }
 
@@ -111,7 +116,10 @@ public sealed class LeadershipPolicyTests
     [Fact]
     public void Leader_BeforeRoundTripsAreMeasured_SendsNoProbe()
     {
-        _cluster = new InMemoryCluster(3, seed: 1) { Filter = message => message is not RoundTripProbe ? true : throw new InvalidOperationException() };
+        _cluster = new InMemoryCluster(3, seed: 1)
+        {
+            Filter = message => message is not RoundTripProbe ? true : throw new InvalidOperationException(),
+        };
         TestMember leader = _cluster.WaitForLeader();
         Slow((int)leader.Id.Value);
         _cluster.Run(20 * Second);
@@ -346,11 +354,15 @@ public sealed class LeadershipPolicyTests
 
     private void Prefer(int id)
     {
-        MemberUpdate update = new(_cluster[id].Id, PeerAddress: null, ClientAddress: null, Instance: null) { Placement = new(LeaderPriority: 1) };
+        MemberUpdate update = new(_cluster[id].Id, PeerAddress: null, ClientAddress: null, Instance: null)
+        {
+            Placement = new(LeaderPriority: 1),
+        };
         Assert.Equal(MembershipStatus.Appended, _cluster.Change(_cluster.Leader!, update).Status);
     }
 
-    private void Slow(params int[] ids) => _cluster.ExtraDelayMs = message => 200 * ids.Count(id => id == message.From.Value || id == message.To.Value);
+    private void Slow(params int[] ids) =>
+        _cluster.ExtraDelayMs = message => 200 * ids.Count(id => id == message.From.Value || id == message.To.Value);
 
     private void RunWithWrites(int ms)
     {

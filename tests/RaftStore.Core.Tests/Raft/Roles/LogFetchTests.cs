@@ -5,7 +5,9 @@ using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests.Roles;
 
-/// <summary>Followers that need entries older than those in memory are served from the log on disk. Catalogue 83.</summary>
+/// <summary>
+/// Followers that need entries older than those in memory are served from the log on disk. Catalogue 83.
+/// </summary>
 public sealed class LogFetchTests
 {
     [Fact]
@@ -53,7 +55,8 @@ public sealed class LogFetchTests
         Assert.Equal(new EntryId(3, 1), Assert.Single(node.SentTo<AppendEntries>(2)).PrevLog);
     }
 
-    // Defect: the leader kept searching its log for an entry of an older term, and the follower got no more entries. Found by seed 248 of the simulator.
+    // Defect: the leader kept searching its log for an entry of an older term, and the follower got no more entries.
+    // Found by seed 248 of the simulator.
     [Fact]
     public void Follower_AcknowledgesDuringLogFetch_GetsFollowingEntries()
     {
@@ -102,7 +105,17 @@ public sealed class LogFetchTests
     [Fact]
     public void Cluster_FollowerAwayForLong_CatchesUpWithoutSnapshot()
     {
-        var cluster = new InMemoryCluster(3, 5, new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 500, LogFetchBytes = 300 });
+        var cluster = new InMemoryCluster(
+            3,
+            5,
+            new RaftOptions
+            {
+                Id = N1,
+                Seed = 1,
+                CatchUpBytes = 500,
+                LogFetchBytes = 300,
+            }
+        );
         TestMember leader = cluster.WaitForLeader();
         TestMember away = cluster.Members.First(member => member != leader);
         cluster.Disconnect(away);
@@ -122,8 +135,18 @@ public sealed class LogFetchTests
     {
         var disk = new TestDisk();
         disk.Preload(Batches(1, terms));
-        Driver node = new Driver(logTerms: terms,
-            options: new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 0, LogFetchBytes = 300, MaxAppendBytes = 200, MaxInflightMessages = 3 })
+        Driver node = new Driver(
+            logTerms: terms,
+            options: new RaftOptions
+            {
+                Id = N1,
+                Seed = 1,
+                CatchUpBytes = 0,
+                LogFetchBytes = 300,
+                MaxAppendBytes = 200,
+                MaxInflightMessages = 3,
+            }
+        )
         {
             Disk = disk,
         }.Elected(noOpCommitted: false);

@@ -10,7 +10,11 @@ public sealed class ReadReplicaTests
 {
     private const long TimeoutMs = 5000;
 
-    private static readonly LearnerAddition Addition = MembershipTests.Newcomer with { AutoPromote = true, IsReadReplica = true };
+    private static readonly LearnerAddition Addition = MembershipTests.Newcomer with
+    {
+        AutoPromote = true,
+        IsReadReplica = true,
+    };
     private static readonly NodeId Replica = N4;
 
     [Fact]
@@ -28,7 +32,16 @@ public sealed class ReadReplicaTests
     public void ReadReplica_LongWithoutLeader_ForgetsItAndNeitherCampaignsNorVotes()
     {
         var replica = new Driver(id: 4);
-        replica.Step(Driver.Append(1, 4, 1, EntryId.Zero, 0, MembershipTests.ConfigurationBatch(1, 1, Leader().Raft.Configuration)));
+        replica.Step(
+            Driver.Append(
+                1,
+                4,
+                1,
+                EntryId.Zero,
+                0,
+                MembershipTests.ConfigurationBatch(1, 1, Leader().Raft.Configuration)
+            )
+        );
         replica.Sync();
         replica.Forget();
 
@@ -115,7 +128,8 @@ public sealed class ReadReplicaTests
         Assert.True(leader.Raft.AppliedConfiguration.WasRemoved(Replica));
     }
 
-    // A replica that applies its own removal stops for good, as an operator would want. This one must be refused instead, so that it joins again.
+    // A replica that applies its own removal stops for good, as an operator would want. This one must be refused
+    // instead, so that it joins again.
     [Fact]
     public void ReadReplica_ReturnsJustAfterItsTimeout_DoesNotGetItsRemoval()
     {
@@ -157,10 +171,19 @@ public sealed class ReadReplicaTests
             leader.Acknowledge(2, leader.Raft.LastEntry.Index);
         }
 
-        Assert.Equal((MembershipStatus.TooManyMembers, Configuration.MaxReadReplicas), (status, leader.Raft.Configuration.Learners.Length));
+        Assert.Equal(
+            (MembershipStatus.TooManyMembers, Configuration.MaxReadReplicas),
+            (status, leader.Raft.Configuration.Learners.Length)
+        );
     }
 
-    private static RaftOptions Options() => new() { Id = N1, Seed = 1, ReadReplicaTimeoutMs = TimeoutMs };
+    private static RaftOptions Options() =>
+        new()
+        {
+            Id = N1,
+            Seed = 1,
+            ReadReplicaTimeoutMs = TimeoutMs,
+        };
 
     private static Driver Leader()
     {
@@ -171,5 +194,7 @@ public sealed class ReadReplicaTests
     }
 
     private static void Report(Driver leader, Capacity capacity) =>
-        leader.Step(new HeartbeatResponse(Replica, leader.Id, leader.Raft.Term, 1, leader.NowMs, 0) { Capacity = capacity });
+        leader.Step(
+            new HeartbeatResponse(Replica, leader.Id, leader.Raft.Term, 1, leader.NowMs, 0) { Capacity = capacity }
+        );
 }

@@ -313,7 +313,8 @@ public sealed class ReplicationTests
         Assert.Equal(1, node.ProgressOf(2).MatchIndex);
     }
 
-    // Our own rule: cluster time continues from the last batch in the log, by the time that passes under this leader alone.
+    // Our own rule: cluster time continues from the last batch in the log, by the time that passes under this leader
+    // alone.
     [Fact]
     public void ClusterTime_NewLeader_NeverGoesBack()
     {
@@ -356,7 +357,9 @@ public sealed class ReplicationTests
         node.Raft.Persisted(write.Token);
         node.Raft.Step(new AppendEntriesResponse(N2, N1, 1, true, 1, 3, EntryId.Zero));
 
-        Assert.All(node.Raft.TakeReady().Messages, message => Assert.Equal(Heartbeat.OfCommit(N1, message.To, 1, 3), message));
+        Assert.All(node.Raft.TakeReady().Messages, message =>
+            Assert.Equal(Heartbeat.OfCommit(N1, message.To, 1, 3), message)
+        );
         Assert.Equal((3L, 1L), (node.Raft.CommitIndex, node.Raft.AppliedIndex));
         EntryBatch first = node.Raft.NextToApply(1)!;
         node.Raft.Step(new HeartbeatResponse(N3, N1, 1, 0, 0, 1));
@@ -380,7 +383,10 @@ public sealed class ReplicationTests
             node.Raft.Step(new AppendEntriesResponse(N2, N1, 1, true, index - 1, index, EntryId.Zero));
             node.Raft.Propose([new byte[1]]);
             Ready ready = node.Raft.TakeReady();
-            Assert.Equal(index, Assert.IsType<AppendEntries>(Assert.Single(ready.Messages, message => message.To == N2)).LeaderCommit);
+            Assert.Equal(
+                index,
+                Assert.IsType<AppendEntries>(Assert.Single(ready.Messages, message => message.To == N2)).LeaderCommit
+            );
             node.Raft.Persisted(ready.Persist!.Token);
         }
 
@@ -390,8 +396,13 @@ public sealed class ReplicationTests
         Assert.True(node.Raft.TakeReady().IsEmpty);
     }
 
-    private static RaftOptions With(int inflightMessages = 64, long inflightBytes = 8 << 20, int appendBytes = 256 << 10, long unappliedBytes = 64 << 20)
-        => new()
+    private static RaftOptions With(
+        int inflightMessages = 64,
+        long inflightBytes = 8 << 20,
+        int appendBytes = 256 << 10,
+        long unappliedBytes = 64 << 20
+    ) =>
+        new()
         {
             Id = N1,
             Seed = 1,

@@ -44,8 +44,14 @@ public sealed class SnapshotSendingTests
         node.Acknowledge(2, 1);
 
         Assert.Empty(node.SnapshotsWanted);
-        Assert.Equal([2L, 51L],
-            new[] { node.SentTo<AppendEntries>(2).Last().Batches[0].FirstIndex, node.SentTo<AppendEntries>(2).Last().Batches[^1].LastIndex });
+        Assert.Equal(
+            [2L, 51L],
+            new[]
+            {
+                node.SentTo<AppendEntries>(2).Last().Batches[0].FirstIndex,
+                node.SentTo<AppendEntries>(2).Last().Batches[^1].LastIndex,
+            }
+        );
     }
 
     [Fact]
@@ -69,7 +75,14 @@ public sealed class SnapshotSendingTests
     [Fact]
     public void Leader_FollowerReportsTheSnapshotAsAppliedAtOnce_ContinuesAfterIt()
     {
-        RaftOptions options = new() { Id = N1, Seed = 1, CatchUpBytes = 10_000, MaxInflightBytes = 4_000, MaxAppendBytes = 2_000 };
+        RaftOptions options = new()
+        {
+            Id = N1,
+            Seed = 1,
+            CatchUpBytes = 10_000,
+            MaxInflightBytes = 4_000,
+            MaxAppendBytes = 2_000,
+        };
         Driver node = new Driver(options: options).Elected(noOpCommitted: false);
         node.Sync();
         node.Acknowledge(3, 1);
@@ -153,7 +166,14 @@ public sealed class SnapshotSendingTests
     [Fact]
     public void Leader_StepsDownBeforeTakeReady_RequestsNoSnapshot()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 0 }).Elected();
+        Driver node = new Driver(
+            options: new RaftOptions
+            {
+                Id = N1,
+                Seed = 1,
+                CatchUpBytes = 0,
+            }
+        ).Elected();
         CommitSome(node);
 
         node.Raft.Step(new AppendEntriesResponse(N2, N1, 1, false, node.Raft.LastEntry.Index - 1, 0, EntryId.Zero));
@@ -165,7 +185,14 @@ public sealed class SnapshotSendingTests
 
     private static Driver LeaderWithoutOldEntries()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 0 }).Elected(noOpCommitted: false);
+        Driver node = new Driver(
+            options: new RaftOptions
+            {
+                Id = N1,
+                Seed = 1,
+                CatchUpBytes = 0,
+            }
+        ).Elected(noOpCommitted: false);
         node.Sync();
         node.Acknowledge(3, 1);
         CommitSome(node);

@@ -61,8 +61,16 @@ public sealed class SnapshotTests
         Assert.Equal(new EntryId(10, 3), write.ResetTo);
         Assert.Null(write.TruncateFrom);
         Assert.Empty(write.Batches);
-        Assert.Equal((10L, 10L, 10L, new EntryId(10, 3), 11L),
-            (node.Raft.CommitIndex, node.Raft.AppliedIndex, node.Raft.DurableIndex, node.Raft.LastEntry, node.Raft.FirstIndex));
+        Assert.Equal(
+            (10L, 10L, 10L, new EntryId(10, 3), 11L),
+            (
+                node.Raft.CommitIndex,
+                node.Raft.AppliedIndex,
+                node.Raft.DurableIndex,
+                node.Raft.LastEntry,
+                node.Raft.FirstIndex
+            )
+        );
         Assert.Empty(node.Sent);
         node.Sync();
         Assert.Equal(100, node.Only<InstallSnapshotResponse>().NextOffsetBytes);
@@ -183,7 +191,9 @@ public sealed class SnapshotTests
         node.Take();
         node.Sync();
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 4, new EntryId(1, 1), 4, Batch(2, 1), Batch(3, 1)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(
+            AppendFrom(N2, 4, new EntryId(1, 1), 4, Batch(2, 1), Batch(3, 1))
+        );
 
         Assert.Equal((true, 3L), (response.Success, response.MatchIndex));
         Assert.Equal(new EntryId(4, 3), node.Raft.LastEntry);
@@ -192,16 +202,22 @@ public sealed class SnapshotTests
     [Fact]
     public void Restart_LogAfterSnapshot_Continues()
     {
-        var raft = new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, new RaftInitialState
-        {
-            Configuration = ConfigurationOf(3),
-            HardState = new HardState(5, NodeId.None),
-            Base = new EntryId(7, 3),
-            Batches = [Batch(8, 4), Batch(9, 5)],
-            CommitIndex = 8,
-        });
+        var raft = new RaftNode(
+            new RaftOptions { Id = N1, Seed = 1 },
+            new RaftInitialState
+            {
+                Configuration = ConfigurationOf(3),
+                HardState = new HardState(5, NodeId.None),
+                Base = new EntryId(7, 3),
+                Batches = [Batch(8, 4), Batch(9, 5)],
+                CommitIndex = 8,
+            }
+        );
 
-        Assert.Equal((new EntryId(9, 5), 8L, 7L, 9L, 8L), (raft.LastEntry, raft.CommitIndex, raft.AppliedIndex, raft.DurableIndex, raft.FirstIndex));
+        Assert.Equal(
+            (new EntryId(9, 5), 8L, 7L, 9L, 8L),
+            (raft.LastEntry, raft.CommitIndex, raft.AppliedIndex, raft.DurableIndex, raft.FirstIndex)
+        );
         Assert.Equal(8, Assert.Single(raft.ApplyAll()).LastIndex);
     }
 
@@ -219,8 +235,9 @@ public sealed class SnapshotTests
         Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, initial));
     }
 
-    private static SnapshotMetadata Snapshot(long index, long term) => new(new EntryId(index, term), 0, ConfigurationOf(3), 100);
+    private static SnapshotMetadata Snapshot(long index, long term) =>
+        new(new EntryId(index, term), 0, ConfigurationOf(3), 100);
 
-    private static InstallSnapshot Chunk(uint from, long term, SnapshotMetadata snapshot, long offset, int length)
-        => new(IdOf(from), N1, term, snapshot, offset, new byte[length]);
+    private static InstallSnapshot Chunk(uint from, long term, SnapshotMetadata snapshot, long offset, int length) =>
+        new(IdOf(from), N1, term, snapshot, offset, new byte[length]);
 }

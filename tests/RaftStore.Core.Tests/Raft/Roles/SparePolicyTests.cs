@@ -3,7 +3,10 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Roles;
 
-/// <summary>Spares take the places of dead voters. Without them, replacing machines one by one ends the quorum (hashicorp/consul issue 3472).</summary>
+/// <summary>
+/// Spares take the places of dead voters. Without them, replacing machines one by one ends the quorum (hashicorp/consul
+/// issue 3472).
+/// </summary>
 public sealed class SparePolicyTests
 {
     private const int Second = 1000;
@@ -93,7 +96,10 @@ public sealed class SparePolicyTests
         _cluster.Run(GraceMs + SlackMs);
 
         Assert.All(added, spare => Assert.True(Members.IsVoter(spare)));
-        Assert.Equal((5, 3 + spares), (Members.Members.Length, Members.VoterIds.Count(voter => _cluster[(int)voter.Value].IsUp)));
+        Assert.Equal(
+            (5, 3 + spares),
+            (Members.Members.Length, Members.VoterIds.Count(voter => _cluster[(int)voter.Value].IsUp))
+        );
     }
 
     [Theory]
@@ -166,14 +172,20 @@ public sealed class SparePolicyTests
         Start(3);
         TestMember dead = Follower();
         Member old = Members.Find(dead.Id)!;
-        LearnerAddition successor = Spare(hasName ? old.Name : "s") with { PeerAddress = hasAddress ? old.PeerAddress : "s:1" };
+        LearnerAddition successor = Spare(hasName ? old.Name : "s") with
+        {
+            PeerAddress = hasAddress ? old.PeerAddress : "s:1",
+        };
         _cluster.Crash(dead);
         _cluster.Run(GraceMs / 2);
         Assert.Equal(MembershipStatus.NameOrAddressTaken, _cluster.Change(Leader, successor).Status);
 
         _cluster.Run(GraceMs);
 
-        Assert.Equal(MembershipStatus.NameOrAddressTaken, _cluster.Change(Leader, successor with { IsSpare = false }).Status);
+        Assert.Equal(
+            MembershipStatus.NameOrAddressTaken,
+            _cluster.Change(Leader, successor with { IsSpare = false }).Status
+        );
         AssertReplaced(dead, Add(successor), voters: 3);
     }
 
@@ -284,12 +296,22 @@ public sealed class SparePolicyTests
         Assert.Equal((3, 3), Sizes());
     }
 
-    private static LearnerAddition Spare(string name) => new(name, $"{name}:1", "", AutoPromote: true, NodeId.None, Instance: 0) { IsSpare = true };
+    private static LearnerAddition Spare(string name) =>
+        new(name, $"{name}:1", "", AutoPromote: true, NodeId.None, Instance: 0) { IsSpare = true };
 
     private void Start(int voters)
     {
-        RaftOptions options = new() { Id = N1, Seed = 1, DeadMemberTimeoutMs = GraceMs };
-        _cluster = new InMemoryCluster(voters, seed: 1, options) { MeasuresRoundTrips = true, AllowsDroppedMessages = true };
+        RaftOptions options = new()
+        {
+            Id = N1,
+            Seed = 1,
+            DeadMemberTimeoutMs = GraceMs,
+        };
+        _cluster = new InMemoryCluster(voters, seed: 1, options)
+        {
+            MeasuresRoundTrips = true,
+            AllowsDroppedMessages = true,
+        };
         _cluster.WaitForLeader();
     }
 
@@ -302,7 +324,8 @@ public sealed class SparePolicyTests
         }
     }
 
-    private TestMember Follower() => _cluster.Members.First(member => member.IsUp && member != Leader && Members.IsVoter(member.Id));
+    private TestMember Follower() =>
+        _cluster.Members.First(member => member.IsUp && member != Leader && Members.IsVoter(member.Id));
 
     private NodeId Add(LearnerAddition addition) => Change(addition);
 

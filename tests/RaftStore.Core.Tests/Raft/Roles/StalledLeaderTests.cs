@@ -35,7 +35,10 @@ public sealed class StalledLeaderTests
 
         Assert.Equal(1, Elections);
         Assert.DoesNotContain(_cluster.Members, member => member.Raft!.IsCommitStalled);
-        Assert.Equal([_first.Id], _cluster.Leader!.Raft!.Progress.Where(member => member.IsStalled).Select(member => member.Id));
+        Assert.Equal(
+            [_first.Id],
+            _cluster.Leader!.Raft!.Progress.Where(member => member.IsStalled).Select(member => member.Id)
+        );
     }
 
     [Fact]
@@ -56,7 +59,8 @@ public sealed class StalledLeaderTests
     public void Leader_ElectedWithAnEntryThatItCannotSend_GivesWay()
     {
         Start(3);
-        _cluster.Filter = message => !IsLargeFromFirst(message) && (message is not PreVoteRequest || message.From == _first.Id);
+        _cluster.Filter = message =>
+            !IsLargeFromFirst(message) && (message is not PreVoteRequest || message.From == _first.Id);
         _cluster.Propose(_first, Large);
         _cluster.Run(100);
         _cluster.Crash(_first);
@@ -108,10 +112,18 @@ public sealed class StalledLeaderTests
             foreach (TestMember follower in Followers)
             {
                 _first.Raft!.Followers.ToArray().Single(one => one.Id == follower.Id).BecomeSnapshot(leastIndex: 2);
-                _first.Raft.Step(new InstallSnapshotResponse(follower.Id, _first.Id, _firstTerm, new EntryId(1, _firstTerm), isChecking ? 99 : second)
-                {
-                    IsChecking = isChecking,
-                });
+                _first.Raft.Step(
+                    new InstallSnapshotResponse(
+                        follower.Id,
+                        _first.Id,
+                        _firstTerm,
+                        new EntryId(1, _firstTerm),
+                        isChecking ? 99 : second
+                    )
+                    {
+                        IsChecking = isChecking,
+                    }
+                );
             }
 
             _cluster.Run(Second);
@@ -132,7 +144,8 @@ public sealed class StalledLeaderTests
         Action cause = trouble switch
         {
             "disks hang" => () => _cluster.HangingDisks.UnionWith(others.Select(other => other.Id)),
-            "disks are full" => () => Array.ForEach(others, other => other.Raft!.Capacity = new Capacity(InLog: false, InMemory: true)),
+            "disks are full" => () =>
+                Array.ForEach(others, other => other.Raft!.Capacity = new Capacity(InLog: false, InMemory: true)),
             "one is down" => () => _cluster.Crash(others[1]),
             _ => () => _cluster.Cut(others[0], others[1]),
         };
@@ -151,7 +164,8 @@ public sealed class StalledLeaderTests
         Assert.Equal((false, false, 0), (_first.Raft.IsCommitStalled, others[0].Raft!.IsCommitStalled, Elections));
     }
 
-    // Defect: the leader never asked for the lost acknowledgement, and listed the follower as stalled until the next write.
+    // Defect: the leader never asked for the lost acknowledgement, and listed the follower as stalled until the next
+    // write.
     [Fact]
     public void Follower_FirstAcknowledgementLostInAnIdleCluster_IsNeverStalled()
     {
@@ -162,7 +176,9 @@ public sealed class StalledLeaderTests
 
         _cluster.RunUntil(() => leader.Raft!.Progress.Any(member => member.IsStalled), 10 * Second, mustHold: false);
 
-        Assert.All(leader.Raft!.Progress, member => Assert.Equal((leader.Raft.LastEntry.Index, false), (member.MatchIndex, member.IsStalled)));
+        Assert.All(leader.Raft!.Progress, member =>
+            Assert.Equal((leader.Raft.LastEntry.Index, false), (member.MatchIndex, member.IsStalled))
+        );
     }
 
     private void Start(int voters, ulong seed = 1)
@@ -173,9 +189,11 @@ public sealed class StalledLeaderTests
         _firstTerm = _cluster.HighestTerm;
     }
 
-    private void DropLarge() => _cluster.Filter = message => !IsLarge(message) || (message.From != _first.Id && message.To != _first.Id);
+    private void DropLarge() =>
+        _cluster.Filter = message => !IsLarge(message) || (message.From != _first.Id && message.To != _first.Id);
 
     private bool IsLargeFromFirst(Message message) => message.From == _first.Id && IsLarge(message);
 
-    private static bool IsLarge(Message message) => message is AppendEntries append && append.Batches.Sum(batch => batch.LengthBytes) > 1450;
+    private static bool IsLarge(Message message) =>
+        message is AppendEntries append && append.Batches.Sum(batch => batch.LengthBytes) > 1450;
 }

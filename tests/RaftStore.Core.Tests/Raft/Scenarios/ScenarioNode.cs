@@ -22,7 +22,11 @@ internal sealed class ScenarioNode(NodeId id, Configuration configuration, Actio
 
     public RaftNode? Raft { get; private set; }
 
-    public EntryId LastApplied => new(Raft!.AppliedIndex, Disk.Batches.FirstOrDefault(batch => batch.LastIndex == Raft.AppliedIndex)?.Term ?? Disk.Base.Term);
+    public EntryId LastApplied =>
+        new(
+            Raft!.AppliedIndex,
+            Disk.Batches.FirstOrDefault(batch => batch.LastIndex == Raft.AppliedIndex)?.Term ?? Disk.Base.Term
+        );
 
     public void Preload(string[] settings)
     {

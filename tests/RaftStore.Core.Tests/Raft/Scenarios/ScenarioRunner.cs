@@ -10,8 +10,8 @@ namespace RaftStore.Raft.Tests.Scenarios;
 
 /// <summary>Runs the commands of a scenario file and records every request of every core.</summary>
 /// <remarks>
-/// A line that begins with <c>&gt;</c> is a command, one with <c>#</c> is a comment; everything else is output. Nothing happens without a command: time
-/// stands still, messages wait on their link, and disks do not finish.
+/// A line that begins with <c>&gt;</c> is a command, one with <c>#</c> is a comment; everything else is output. Nothing
+/// happens without a command: time stands still, messages wait on their link, and disks do not finish.
 /// <list type="table">
 /// <item><c>nodes 5 [append-bytes=1] [catch-up-bytes=0] [inflight=2]</c>: bootstraps a cluster</item>
 /// <item><c>disk 2 term=3 terms=1,1,2</c>: what node 2's disk holds before it starts</item>
@@ -19,18 +19,23 @@ namespace RaftStore.Raft.Tests.Scenarios;
 /// <item><c>timeout 1</c>: lets the election timeout of node 1 pass</item>
 /// <item><c>tick 1 100</c> / <c>tick all 100</c>: lets milliseconds pass</item>
 /// <item><c>propose 1 a b</c>, <c>read 1</c></item>
-/// <item><c>add 1 [promote] [replaces=3]</c>, <c>promote 1 4</c>, <c>remove 1 3 [force]</c>, <c>transfer 1 2</c>: sends the request to node 1</item>
+/// <item><c>add 1 [promote] [replaces=3]</c>, <c>promote 1 4</c>, <c>remove 1 3 [force]</c>, <c>transfer 1 2</c>: sends
+/// the request to node 1</item>
 /// <item><c>join 4 1</c>: starts node 4 with an empty disk and the members that node 1 knows</item>
-/// <item><c>deliver 1-&gt;2</c> / <c>deliver all</c>: delivers once the messages that wait on one link, or on all</item>
+/// <item><c>deliver 1-&gt;2</c> / <c>deliver all</c>: delivers once the messages that wait on one link, or on
+/// all</item>
 /// <item><c>drop 1-&gt;2</c> / <c>drop all</c>: loses them instead</item>
 /// <item><c>sync 1 [n]</c> / <c>sync all</c>: the disk finishes all its requests, or the first n</item>
 /// <item><c>settle</c>: delivers and syncs until nothing is left</item>
 /// <item><c>cut 1</c> / <c>heal</c>: messages to and from node 1 are lost</item>
-/// <item><c>reconnect 1-&gt;2</c>: node 1 has reconnected to node 2, and knows that its messages in flight are lost</item>
+/// <item><c>reconnect 1-&gt;2</c>: node 1 has reconnected to node 2, and knows that its messages in flight are
+/// lost</item>
 /// <item><c>crash 1</c>, <c>restart 1</c>: only finished disk writes survive</item>
 /// <item><c>purge 1</c>: a snapshot of node 1's applied entries replaces its log on disk</item>
-/// <item><c>snapshot 1-&gt;2</c>, <c>install 2</c>: sends a snapshot of node 1's applied entries; node 2 has the whole file</item>
-/// <item><c>log</c>: the log of every node, and how far it is committed; <c>status</c>, <c>members</c>: one line per node</item>
+/// <item><c>snapshot 1-&gt;2</c>, <c>install 2</c>: sends a snapshot of node 1's applied entries; node 2 has the whole
+/// file</item>
+/// <item><c>log</c>: the log of every node, and how far it is committed; <c>status</c>, <c>members</c>: one line per
+/// node</item>
 /// </list>
 /// </remarks>
 internal sealed class ScenarioRunner
@@ -86,9 +91,14 @@ internal sealed class ScenarioRunner
                 break;
             case "propose":
                 ScenarioNode proposer = _nodes[Id(words[1])];
-                ProposeResult result = proposer.Raft!.Propose([.. words[2..].Select(word => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(word))]);
-                Say(result.Status == ProposeStatus.Appended
-                    ? $"{proposer.Id}: appended from {result.FirstIndex}/{result.Term}" : $"{proposer.Id}: {result.Status}");
+                ProposeResult result = proposer.Raft!.Propose([
+                    .. words[2..].Select(word => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(word)),
+                ]);
+                Say(
+                    result.Status == ProposeStatus.Appended
+                        ? $"{proposer.Id}: appended from {result.FirstIndex}/{result.Term}"
+                        : $"{proposer.Id}: {result.Status}"
+                );
                 Take(proposer);
                 break;
             case "read":
@@ -140,13 +150,20 @@ internal sealed class ScenarioRunner
                 break;
             case "purge":
                 ScenarioNode saver = _nodes[Id(words[1])];
-                saver.Disk.Save(new TestSnapshot(new SnapshotMetadata(saver.LastApplied, 0, saver.Raft!.AppliedConfiguration, 100), []));
+                saver.Disk.Save(
+                    new TestSnapshot(
+                        new SnapshotMetadata(saver.LastApplied, 0, saver.Raft!.AppliedConfiguration, 100),
+                        []
+                    )
+                );
                 saver.Disk.Purge();
                 break;
             case "install":
                 _nodes[Id(words[1])].Disk.Save(new TestSnapshot(_lastChunk!.Snapshot, []));
-                Say($"{words[1]}: "
-                    + $"{(_nodes[Id(words[1])].Raft!.InstallSnapshot(_lastChunk.Snapshot) ? "takes the snapshot's state" : "drops a stale snapshot")}");
+                Say(
+                    $"{words[1]}: "
+                        + $"{(_nodes[Id(words[1])].Raft!.InstallSnapshot(_lastChunk.Snapshot) ? "takes the snapshot's state" : "drops a stale snapshot")}"
+                );
                 Take(_nodes[Id(words[1])]);
                 break;
             case "log":
@@ -162,9 +179,11 @@ internal sealed class ScenarioRunner
             case "members":
                 foreach (ScenarioNode node in _nodes.Values)
                 {
-                    Say(node.Raft is { } raft
-                        ? $"{node.Id}: {Transcript.Of(raft.Configuration)} since {raft.ConfigurationIndex}, committed to {raft.CommitIndex}"
-                        : $"{node.Id}: down");
+                    Say(
+                        node.Raft is { } raft
+                            ? $"{node.Id}: {Transcript.Of(raft.Configuration)} since {raft.ConfigurationIndex}, committed to {raft.CommitIndex}"
+                            : $"{node.Id}: down"
+                    );
                 }
 
                 break;
@@ -183,7 +202,10 @@ internal sealed class ScenarioRunner
                 string name = $"n{asked.Configuration.NextId}";
                 string? replaced = words.FirstOrDefault(word => word.StartsWith("replaces="));
                 NodeId replaces = replaced is null ? NodeId.None : new NodeId(Id(replaced[9..]));
-                Change(words[1], new LearnerAddition(name, $"{name}:1", "", words.Contains("promote"), replaces, Instance: 1));
+                Change(
+                    words[1],
+                    new LearnerAddition(name, $"{name}:1", "", words.Contains("promote"), replaces, Instance: 1)
+                );
                 break;
             case "promote":
                 Change(words[1], new LearnerPromotion(new NodeId(Id(words[2]))));
@@ -196,7 +218,11 @@ internal sealed class ScenarioRunner
                 Take(_nodes[Id(words[1])]);
                 break;
             case "join":
-                var newcomer = new ScenarioNode(new NodeId(Id(words[1])), _nodes[Id(words[2])].Raft!.Configuration, Send);
+                var newcomer = new ScenarioNode(
+                    new NodeId(Id(words[1])),
+                    _nodes[Id(words[2])].Raft!.Configuration,
+                    Send
+                );
                 _nodes.Add(Id(words[1]), newcomer);
                 Each([newcomer], node => node.Start(_options));
                 break;
@@ -208,8 +234,11 @@ internal sealed class ScenarioRunner
     private void Change(string node, MembershipChange change)
     {
         MembershipResult result = _nodes[Id(node)].Raft!.ChangeMembership(change);
-        Say(result.Status == MembershipStatus.Appended
-            ? $"{node}: appended as {result.Index}/{result.Term}, about {result.Member}" : $"{node}: {result.Status}");
+        Say(
+            result.Status == MembershipStatus.Appended
+                ? $"{node}: appended as {result.Index}/{result.Term}, about {result.Member}"
+                : $"{node}: {result.Status}"
+        );
         Take(_nodes[Id(node)]);
     }
 
@@ -219,9 +248,10 @@ internal sealed class ScenarioRunner
 
     private void Found(int size, string[] settings)
     {
-        long Setting(string name, long otherwise)
-            => settings.FirstOrDefault(setting => setting.StartsWith(name + "=")) is { } found
-                ? Number(found[(name.Length + 1)..]) : otherwise;
+        long Setting(string name, long otherwise) =>
+            settings.FirstOrDefault(setting => setting.StartsWith(name + "=")) is { } found
+                ? Number(found[(name.Length + 1)..])
+                : otherwise;
 
         _options = new RaftOptions
         {
@@ -237,7 +267,8 @@ internal sealed class ScenarioRunner
         }
     }
 
-    private IEnumerable<ScenarioNode> Chosen(string word) => word == "all" ? _nodes.Values.Where(node => node.Raft is not null) : [_nodes[Id(word)]];
+    private IEnumerable<ScenarioNode> Chosen(string word) =>
+        word == "all" ? _nodes.Values.Where(node => node.Raft is not null) : [_nodes[Id(word)]];
 
     private void Each(IEnumerable<ScenarioNode> nodes, Action<ScenarioNode> action)
     {
@@ -251,7 +282,10 @@ internal sealed class ScenarioRunner
     private List<Message> TakeFromLinks(string link)
     {
         string[] ends = link.Split("->");
-        List<Message> taken = link == "all" ? [.. _network] : _network.FindAll(message => message.From.Value == Id(ends[0]) && message.To.Value == Id(ends[1]));
+        List<Message> taken =
+            link == "all"
+                ? [.. _network]
+                : _network.FindAll(message => message.From.Value == Id(ends[0]) && message.To.Value == Id(ends[1]));
         _network.RemoveAll(taken.Contains);
         return taken;
     }
@@ -283,7 +317,11 @@ internal sealed class ScenarioRunner
 
     private void Settle()
     {
-        for (int round = 0; round < 1000 && (_network.Count > 0 || _nodes.Values.Any(node => node.Writes.Count > 0)); round++)
+        for (
+            int round = 0;
+            round < 1000 && (_network.Count > 0 || _nodes.Values.Any(node => node.Writes.Count > 0));
+            round++
+        )
         {
             Deliver(TakeFromLinks("all"));
             Each(_nodes.Values.Where(node => node.Writes.Count > 0), node => Sync(node, int.MaxValue));
@@ -292,8 +330,11 @@ internal sealed class ScenarioRunner
 
     private void Send(Message message)
     {
-        bool isLost = _cut.Contains(message.From.Value) || _cut.Contains(message.To.Value)
-            || !_nodes.TryGetValue(message.To.Value, out ScenarioNode? receiver) || receiver.Raft is null;
+        bool isLost =
+            _cut.Contains(message.From.Value)
+            || _cut.Contains(message.To.Value)
+            || !_nodes.TryGetValue(message.To.Value, out ScenarioNode? receiver)
+            || receiver.Raft is null;
         Say(Transcript.Of(message) + (isLost ? " (lost)" : ""));
         if (!isLost)
         {
@@ -321,13 +362,17 @@ internal sealed class ScenarioRunner
             ready.MessagesAfterPersist.ForEach(node.Held.Add);
             ready.Messages.ForEach(Send);
             applied.ForEach(batch => Say($"{node.Id}: apply {Transcript.Of(batch)}"));
-            ready.ConfirmedReads.ForEach(read => Say($"{node.Id}: read {read.Id.Value} may be served once {read.Index} is applied"));
+            ready.ConfirmedReads.ForEach(read =>
+                Say($"{node.Id}: read {read.Id.Value} may be served once {read.Index} is applied")
+            );
             ready.FailedReads.ForEach(read => Say($"{node.Id}: read {read.Id.Value} failed"));
             ready.LogFetchRequests.ForEach(request => Read(node, request));
             ready.SnapshotsWanted.ForEach(follower => Say($"{node.Id}: a snapshot is wanted for {follower}"));
-            ready.SnapshotChunks.ForEach(
-                chunk => Say(
-                $"{node.Id}: keeps bytes {chunk.OffsetBytes} to {chunk.OffsetBytes + chunk.Data.Length} of snapshot {chunk.Snapshot.LastIncluded}"));
+            ready.SnapshotChunks.ForEach(chunk =>
+                Say(
+                    $"{node.Id}: keeps bytes {chunk.OffsetBytes} to {chunk.OffsetBytes + chunk.Data.Length} of snapshot {chunk.Snapshot.LastIncluded}"
+                )
+            );
             _lastChunk = ready.SnapshotChunks.LastOrDefault() ?? _lastChunk;
         }
     }
@@ -335,8 +380,10 @@ internal sealed class ScenarioRunner
     private void Read(ScenarioNode node, LogFetchRequest request)
     {
         LogFetchResponse fetched = node.Disk.Read(request);
-        Say($"{node.Id}: reads for {request.Follower} from its log on disk: "
-            + $"{(fetched.Before is null ? "gone" : string.Join(' ', fetched.Batches.Select(Transcript.Of)))}");
+        Say(
+            $"{node.Id}: reads for {request.Follower} from its log on disk: "
+                + $"{(fetched.Before is null ? "gone" : string.Join(' ', fetched.Batches.Select(Transcript.Of)))}"
+        );
         node.Raft!.LogFetched(fetched);
     }
 
@@ -353,9 +400,14 @@ internal sealed class ScenarioRunner
     {
         foreach (ScenarioNode node in _nodes.Values)
         {
-            string terms = string.Join(' ', node.Disk.Batches.SelectMany(batch => Enumerable.Repeat(batch.Term, batch.Count)));
+            string terms = string.Join(
+                ' ',
+                node.Disk.Batches.SelectMany(batch => Enumerable.Repeat(batch.Term, batch.Count))
+            );
             string before = node.Disk.Base.Index > 0 ? $"(snapshot {node.Disk.Base}) " : "";
-            Say($"{node.Id}: {before}{terms}{(node.Raft is { } raft ? $", committed to {raft.CommitIndex}" : ", down")}");
+            Say(
+                $"{node.Id}: {before}{terms}{(node.Raft is { } raft ? $", committed to {raft.CommitIndex}" : ", down")}"
+            );
         }
     }
 

@@ -2,12 +2,19 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Raft.Tests.Scenarios;
 
-/// <summary>Every file in this directory is a scenario: commands, and the full transcript of the cores' requests. Run with <c>RAFTSTORE_REWRITE_SCENARIOS=1</c>
-/// to rewrite the transcripts, and then review the difference.</summary>
+/// <summary>
+/// Every file in this directory is a scenario: commands, and the full transcript of the cores' requests. Run with
+/// <c>RAFTSTORE_REWRITE_SCENARIOS=1</c> to rewrite the transcripts, and then review the difference.
+/// </summary>
 public sealed class ScenarioTests
 {
-    public static TheoryData<string> Files()
-        => [.. Directory.GetFiles(OutputDirectory, "*.txt").Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)];
+    public static TheoryData<string> Files() =>
+        [
+            .. Directory
+                .GetFiles(OutputDirectory, "*.txt")
+                .Select(path => Path.GetFileName(path))
+                .Order(StringComparer.Ordinal),
+        ];
 
     private static string OutputDirectory => Path.Combine(AppContext.BaseDirectory, "Scenarios");
 

@@ -11,7 +11,10 @@ public sealed class SimulatedBootstrapTests
 {
     private const ulong Seeds = 100;
 
-    /// <summary>Random faults are rare here, so that many machines get as far as the bootstrap. Other faults are timed to hit them there.</summary>
+    /// <summary>
+    /// Random faults are rare here, so that many machines get as far as the bootstrap. Other faults are timed to hit
+    /// them there.
+    /// </summary>
     private static readonly DiscoveryFaults Hard = new()
     {
         Spares = 3,
@@ -33,8 +36,16 @@ public sealed class SimulatedBootstrapTests
         SortedDictionary<string, long> seen = RunAll(Hard);
 
         Assert.Equal((long)Seeds, seen["cluster bootstrapped by discovery"]);
-        foreach (string coveragePoint in (string[])["initial member lost power during bootstrap", "initial member resumed its bootstrap",
-            "initial member's disk lost during bootstrap", "initial member's disk lost before its cluster was formed", "machine joined by discovery"])
+        foreach (
+            string coveragePoint in (string[])
+                [
+                    "initial member lost power during bootstrap",
+                    "initial member resumed its bootstrap",
+                    "initial member's disk lost during bootstrap",
+                    "initial member's disk lost before its cluster was formed",
+                    "machine joined by discovery",
+                ]
+        )
         {
             Assert.True(seen.GetValueOrDefault(coveragePoint) > 0, $"'{coveragePoint}' never occurred");
         }
@@ -44,10 +55,21 @@ public sealed class SimulatedBootstrapTests
     [Trait("Category", "Extended")]
     public void SimulatedBootstrap_SplitNames_TwoClustersOnlyIfNeverMet()
     {
-        SortedDictionary<string,
-            long> seen = RunAll(Hard with { NameShowsHalves = true, NameStalePerMille = 0, CrashEveryMs = 0, WipeEveryMs = 0, CutEveryMs = 0 });
+        SortedDictionary<string, long> seen = RunAll(
+            Hard with
+            {
+                NameShowsHalves = true,
+                NameStalePerMille = 0,
+                CrashEveryMs = 0,
+                WipeEveryMs = 0,
+                CutEveryMs = 0,
+            }
+        );
 
-        Assert.True(seen.GetValueOrDefault("two clusters bootstrapped by machines that never met") > 0, "no two clusters were bootstrapped");
+        Assert.True(
+            seen.GetValueOrDefault("two clusters bootstrapped by machines that never met") > 0,
+            "no two clusters were bootstrapped"
+        );
         Assert.Equal(0, seen.GetValueOrDefault("stuck bootstrap abandoned by an operator"));
     }
 
@@ -56,7 +78,12 @@ public sealed class SimulatedBootstrapTests
     public void SimulatedBootstrap_NoFaults_TakesSeconds()
     {
         List<string> trace = [];
-        FaultProfile profile = FaultProfile.Draw(1) with { Machines = 3, Network = NetworkFaults.None, Discovery = new DiscoveryFaults { FaultyMs = 5_000 } };
+        FaultProfile profile = FaultProfile.Draw(1) with
+        {
+            Machines = 3,
+            Network = NetworkFaults.None,
+            Discovery = new DiscoveryFaults { FaultyMs = 5_000 },
+        };
 
         Assert.Null(Simulator.Run(1, profile, RunWithoutFaults, trace.Add).Failure);
 
@@ -73,10 +100,26 @@ public sealed class SimulatedBootstrapTests
         Parallel.For(1L, (long)Seeds + 1, perCore, seed =>
         {
             FaultProfile drawn = FaultProfile.Draw((ulong)seed).Add(Fault.Membership);
-            results.Add(Simulator.Run((ulong)seed, drawn with { Machines = 2 + (int)(seed % 3), Discovery = faults }, RunWithoutFaults));
+            results.Add(
+                Simulator.Run(
+                    (ulong)seed,
+                    drawn with
+                    {
+                        Machines = 2 + (int)(seed % 3),
+                        Discovery = faults,
+                    },
+                    RunWithoutFaults
+                )
+            );
         });
 
-        Assert.Equal([], results.Where(result => result.Failure is not null).OrderBy(result => result.Seed).Select(result => result.Failure));
+        Assert.Equal(
+            [],
+            results
+                .Where(result => result.Failure is not null)
+                .OrderBy(result => result.Seed)
+                .Select(result => result.Failure)
+        );
         SortedDictionary<string, long> seen = new(StringComparer.Ordinal);
         foreach ((string name, long times) in results.SelectMany(result => result.CoverageHits))
         {

@@ -89,7 +89,12 @@ public sealed class DurableFileSystemViewTests
 
                 break;
             default:
-                using (IFile file = disk.Open(path, disk.FileExists(path) ? FileOpenMode.ReadWrite : FileOpenMode.CreateNew))
+                using (
+                    IFile file = disk.Open(
+                        path,
+                        disk.FileExists(path) ? FileOpenMode.ReadWrite : FileOpenMode.CreateNew
+                    )
+                )
                 {
                     byte[] bytes = new byte[random.Between(1, 3000)];
                     Array.Fill(bytes, (byte)random.Below(256));
@@ -112,7 +117,9 @@ public sealed class DurableFileSystemViewTests
                 int count = file.Read(0, bytes);
                 byte[] middle = new byte[700];
                 int countOfMiddle = file.Read(300, middle);
-                content.Add($"{directory}/{name}: {Convert.ToHexString(bytes.AsSpan(0, count))}, {Convert.ToHexString(middle.AsSpan(0, countOfMiddle))}");
+                content.Add(
+                    $"{directory}/{name}: {Convert.ToHexString(bytes.AsSpan(0, count))}, {Convert.ToHexString(middle.AsSpan(0, countOfMiddle))}"
+                );
             }
         }
 

@@ -91,7 +91,11 @@ public sealed class SimulatedFileTests
         return content;
     }
 
-    private static void Keep(List<(SimulatedFile File, NaiveFile Naive)> files, RandomStream random, (SimulatedFile File, NaiveFile Naive) copy)
+    private static void Keep(
+        List<(SimulatedFile File, NaiveFile Naive)> files,
+        RandomStream random,
+        (SimulatedFile File, NaiveFile Naive) copy
+    )
     {
         if (files.Count < 4)
         {
@@ -108,9 +112,7 @@ public sealed class SimulatedFileTests
         private readonly SortedSet<int> _dirty = [];
 
         public NaiveFile()
-            : this([])
-        {
-        }
+            : this([]) { }
 
         public NaiveFile(byte[] content) => (Seen, Durable) = ([.. content], [.. content]);
 
@@ -162,8 +164,12 @@ public sealed class SimulatedFileTests
 
         public int PowerCut(RandomStream random)
         {
-            int lost = Enumerable.Range(0, Seen.Length / Sector + 1)
-                .Count(sector => !_dirty.Contains(sector) && !Seen.Skip(sector * Sector).Take(Sector).SequenceEqual(PlatterSector(sector)));
+            int lost = Enumerable
+                .Range(0, Seen.Length / Sector + 1)
+                .Count(sector =>
+                    !_dirty.Contains(sector)
+                    && !Seen.Skip(sector * Sector).Take(Sector).SequenceEqual(PlatterSector(sector))
+                );
             foreach (int sector in _dirty)
             {
                 if (random.OneIn(2))
@@ -184,7 +190,9 @@ public sealed class SimulatedFileTests
         public void Damage(int offset, byte[] bytes)
         {
             bytes.CopyTo(Seen, offset);
-            bytes.AsSpan(0, Math.Clamp(Durable.Length - offset, 0, bytes.Length)).CopyTo(Durable.AsSpan(Math.Min(offset, Durable.Length)));
+            bytes
+                .AsSpan(0, Math.Clamp(Durable.Length - offset, 0, bytes.Length))
+                .CopyTo(Durable.AsSpan(Math.Min(offset, Durable.Length)));
         }
 
         private void MakeDurable(int sector)
@@ -194,7 +202,9 @@ public sealed class SimulatedFileTests
             Seen.AsSpan((sector * Sector)..end).CopyTo(Durable.AsSpan(sector * Sector));
         }
 
-        /// <summary>The durable image's contents of a sector, as long as programs can see it; zeros after its end.</summary>
+        /// <summary>
+        /// The durable image's contents of a sector, as long as programs can see it; zeros after its end.
+        /// </summary>
         private byte[] PlatterSector(int sector)
         {
             int length = Math.Clamp(Seen.Length - (sector * Sector), 0, Sector);

@@ -14,7 +14,9 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Simulation.Tests.Invariants;
 
-/// <summary>A repeated read of a durable image skips the parts that the last one has read, and finds the same as a full read.</summary>
+/// <summary>
+/// A repeated read of a durable image skips the parts that the last one has read, and finds the same as a full read.
+/// </summary>
 public sealed class DurableStateReaderTests
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";
@@ -36,7 +38,12 @@ public sealed class DurableStateReaderTests
         Assert.Equal("100/1", Outcome(reader));
         int refused = 0;
         int tried = 0;
-        foreach (string path in _disk.ListFiles(WalPath).Select(name => $"{WalPath}/{name}").Where(path => path.EndsWith(".wal")))
+        foreach (
+            string path in _disk
+                .ListFiles(WalPath)
+                .Select(name => $"{WalPath}/{name}")
+                .Where(path => path.EndsWith(".wal"))
+        )
         {
             int filledBytes = ReadAll(path).AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
             for (int offset = 0; offset < filledBytes; offset += offset < 4096 ? 40 : 1000)
@@ -94,7 +101,12 @@ public sealed class DurableStateReaderTests
             Assert.Equal(fresh.Log.HardState, reader.Log.HardState);
             Assert.Equal(ids.Count == 0 ? EntryId.Zero : ids[^1], reader.Log.Last);
             long index = _random.Between(0, ids.Count + 1);
-            Assert.Equal(index > ids.Count ? -1 : index == 0 ? 0 : ids[(int)index - 1].Term, reader.Log.TermAt(index));
+            Assert.Equal(
+                index > ids.Count ? -1
+                    : index == 0 ? 0
+                    : ids[(int)index - 1].Term,
+                reader.Log.TermAt(index)
+            );
         }
 
         log.Dispose();
@@ -121,7 +133,8 @@ public sealed class DurableStateReaderTests
         Assert.Equal(new EntryId(101, 1), reader.Log.Last);
         Assert.Equal(1, reader.Log.TermAt(40));
 
-        string path = $"{SimulatedMachine.DataPath}/snapshots/{_disk.ListFiles($"{SimulatedMachine.DataPath}/snapshots").Single()}";
+        string path =
+            $"{SimulatedMachine.DataPath}/snapshots/{_disk.ListFiles($"{SimulatedMachine.DataPath}/snapshots").Single()}";
         Flip(path, 40);
         Assert.ThrowsAny<DataDirectoryException>(() => reader.Look(_disk));
     }
@@ -156,7 +169,14 @@ public sealed class DurableStateReaderTests
             directory.WriteIdentity(new NodeIdentity(Cluster, N1, "n1", BootstrapPhase.Formed, Members));
         }
 
-        WriteAheadLog log = WriteAheadLog.Open(_disk, directory.WalPath, Cluster, SimulatedMachine.Wal, EntryId.Zero, out recovered);
+        WriteAheadLog log = WriteAheadLog.Open(
+            _disk,
+            directory.WalPath,
+            Cluster,
+            SimulatedMachine.Wal,
+            EntryId.Zero,
+            out recovered
+        );
         if (recovered.HardState.Term == 0)
         {
             Persist(log, term: 1);
@@ -165,14 +185,15 @@ public sealed class DurableStateReaderTests
         return log;
     }
 
-    private PersistRequest Request(EntryBatch[] batches, long? truncateFrom = null, long? term = null) => new()
-    {
-        Token = new PersistToken(++_token),
-        HardState = term is { } now ? new HardState(now, NodeId.None) : null,
-        TruncateFrom = truncateFrom,
-        CommitIndex = 0,
-        Batches = batches,
-    };
+    private PersistRequest Request(EntryBatch[] batches, long? truncateFrom = null, long? term = null) =>
+        new()
+        {
+            Token = new PersistToken(++_token),
+            HardState = term is { } now ? new HardState(now, NodeId.None) : null,
+            TruncateFrom = truncateFrom,
+            CommitIndex = 0,
+            Batches = batches,
+        };
 
     private void Persist(WriteAheadLog log, EntryBatch[]? batches = null, long? truncateFrom = null, long? term = null)
     {

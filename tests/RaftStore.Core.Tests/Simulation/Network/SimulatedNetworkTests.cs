@@ -14,8 +14,10 @@ public sealed class SimulatedNetworkTests
     private readonly List<(NodeId From, NodeId To, PeerChannel Channel, int Mark, long AtUs)> _arrived = [];
     private readonly SimulatedNetwork _network;
 
-    public SimulatedNetworkTests() => _network = new SimulatedNetwork(
-        _events, new RandomStream(3, "network"), (from, to, channel, frame) => _arrived.Add((from, to, channel, frame[0], _events.NowUs)));
+    public SimulatedNetworkTests() =>
+        _network = new SimulatedNetwork(_events, new RandomStream(3, "network"), (from, to, channel, frame) =>
+            _arrived.Add((from, to, channel, frame[0], _events.NowUs))
+        );
 
     [Fact]
     public void Partition_Present_BlocksOnlyItsDirections()
@@ -100,7 +102,13 @@ public sealed class SimulatedNetworkTests
     [Fact]
     public void OrderedNetwork_OneConnection_KeepsOrder()
     {
-        _network.Faults = new NetworkFaults(LossPerMille: 100, ReplayPerMille: 0, MaxDelayUs: 50_000, SlowPerMille: 50, IsOrdered: true);
+        _network.Faults = new NetworkFaults(
+            LossPerMille: 100,
+            ReplayPerMille: 0,
+            MaxDelayUs: 50_000,
+            SlowPerMille: 50,
+            IsOrdered: true
+        );
         for (int mark = 0; mark < 200; mark++)
         {
             Send(One, Two, mark);
@@ -116,7 +124,13 @@ public sealed class SimulatedNetworkTests
     [Fact]
     public void OrderedNetwork_Reconnected_NewFramesMayOvertakeOldOnes()
     {
-        _network.Faults = new NetworkFaults(LossPerMille: 0, ReplayPerMille: 0, MaxDelayUs: 50_000, SlowPerMille: 0, IsOrdered: true);
+        _network.Faults = new NetworkFaults(
+            LossPerMille: 0,
+            ReplayPerMille: 0,
+            MaxDelayUs: 50_000,
+            SlowPerMille: 0,
+            IsOrdered: true
+        );
         for (int mark = 0; mark < 100; mark++)
         {
             Send(One, Two, mark);
@@ -154,8 +168,6 @@ public sealed class SimulatedNetworkTests
 
     private void Run()
     {
-        while (_events.Step())
-        {
-        }
+        while (_events.Step()) { }
     }
 }

@@ -15,7 +15,8 @@ public sealed class RestoredClusterTests
 
     private static readonly RestoredCluster Schedule = new(new ClusterId(7), "n1", "n1:1", Index: 10, Revision: 11);
 
-    // Regression: the snapshot directory's name was not durable when the identity was, so a power cut could leave a node that bootstraps an empty cluster.
+    // Regression: the snapshot directory's name was not durable when the identity was, so a power cut could leave a
+    // node that bootstraps an empty cluster.
     [Fact]
     public void Write_PowerCut_LeavesNoIdentityWithoutState()
     {
@@ -55,8 +56,11 @@ public sealed class RestoredClusterTests
         try
         {
             using DataDirectory directory = DataDirectory.Open(disk, Place);
-            Assert.True(directory.Identity is null || SnapshotStore.OpenReadOnly(disk, directory.SnapshotPath, Schedule.Cluster).Latest is not null,
-                $"{when}: an identity, and no state");
+            Assert.True(
+                directory.Identity is null
+                    || SnapshotStore.OpenReadOnly(disk, directory.SnapshotPath, Schedule.Cluster).Latest is not null,
+                $"{when}: an identity, and no state"
+            );
         }
         catch (DataDirectoryException)
         {

@@ -39,9 +39,7 @@ public sealed class EventHeapTests
             _heap.After(5, () => happened.Add("last"));
         });
         _heap.At(12, () => happened.Add("between"));
-        while (_heap.Step())
-        {
-        }
+        while (_heap.Step()) { }
 
         Assert.Equal(["first", "late", "between", "last"], happened);
         Assert.Equal(15, _heap.NowUs);
@@ -67,9 +65,7 @@ public sealed class EventHeapTests
         heap.At(1, () => happened.Add("a"));
         heap.At(1, () => happened.Add("b"));
         heap.At(1, () => happened.Add("c"));
-        while (heap.Step())
-        {
-        }
+        while (heap.Step()) { }
 
         return string.Concat(happened);
     }

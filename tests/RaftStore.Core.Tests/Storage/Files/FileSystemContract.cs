@@ -51,24 +51,42 @@ public abstract class FileSystemContract : IDisposable
         using (DataDirectory directory = DataDirectory.Open(_files, path))
         {
             directory.WriteIdentity(DataDirectoryTests.Identity());
-            using WriteAheadLog log = WriteAheadLog.Open(_files, directory.WalPath, directory.Identity!.Cluster, options, EntryId.Zero, out _);
-            log.Append(new PersistRequest
-            {
-                Token = new PersistToken(1),
-                HardState = new HardState(1, N2),
-                Batches = [LogDriver.Batch(1, 1, 3, 2 << 20)]
-            });
+            using WriteAheadLog log = WriteAheadLog.Open(
+                _files,
+                directory.WalPath,
+                directory.Identity!.Cluster,
+                options,
+                EntryId.Zero,
+                out _
+            );
+            log.Append(
+                new PersistRequest
+                {
+                    Token = new PersistToken(1),
+                    HardState = new HardState(1, N2),
+                    Batches = [LogDriver.Batch(1, 1, 3, 2 << 20)],
+                }
+            );
             log.Sync();
-            SnapshotStoreTests.Write(SnapshotStore.Open(_files, directory.SnapshotPath, directory.Identity.Cluster), SnapshotStoreTests.Metadata(3, 1),
-                [1, 2, 3]);
+            SnapshotStoreTests.Write(
+                SnapshotStore.Open(_files, directory.SnapshotPath, directory.Identity.Cluster),
+                SnapshotStoreTests.Metadata(3, 1),
+                [1, 2, 3]
+            );
         }
 
         using (DataDirectory directory = DataDirectory.Open(_files, path))
         {
             SnapshotStore snapshots = SnapshotStore.Open(_files, directory.SnapshotPath, directory.Identity!.Cluster);
             Assert.Equal(new byte[] { 1, 2, 3 }, SnapshotStoreTests.Read(snapshots, snapshots.Latest!));
-            using WriteAheadLog log = WriteAheadLog.Open(_files, directory.WalPath, directory.Identity.Cluster, options, EntryId.Zero,
-                out RecoveredLog recovered);
+            using WriteAheadLog log = WriteAheadLog.Open(
+                _files,
+                directory.WalPath,
+                directory.Identity.Cluster,
+                options,
+                EntryId.Zero,
+                out RecoveredLog recovered
+            );
             Assert.Equal("[1..3]/1", LogDriver.Describe(recovered.Batches));
         }
     }
@@ -96,23 +114,40 @@ public abstract class FileSystemContract : IDisposable
     public void Log_PurgedManyTimes_RecyclesSegmentsAndRecovers()
     {
         const int batches = 40;
-        using (WriteAheadLog log = WriteAheadLog.Open(_files, _root + "/wal", new ClusterId(1), LogDriver.Small, EntryId.Zero, out _))
+        using (
+            WriteAheadLog log = WriteAheadLog.Open(
+                _files,
+                _root + "/wal",
+                new ClusterId(1),
+                LogDriver.Small,
+                EntryId.Zero,
+                out _
+            )
+        )
         {
             for (int index = 1; index <= batches; index++)
             {
-                log.Append(new PersistRequest
-                {
-                    Token = new PersistToken(index),
-                    HardState = new HardState(1, NodeId.None),
-                    Batches = [LogDriver.Batch(index, 1, 1, 20 << 10)],
-                });
+                log.Append(
+                    new PersistRequest
+                    {
+                        Token = new PersistToken(index),
+                        HardState = new HardState(1, NodeId.None),
+                        Batches = [LogDriver.Batch(index, 1, 1, 20 << 10)],
+                    }
+                );
                 log.Sync();
                 log.Purge(index - 1);
             }
         }
 
         using WriteAheadLog reopened = WriteAheadLog.Open(
-            _files, _root + "/wal", new ClusterId(1), LogDriver.Small, new EntryId(batches - 1, 1), out RecoveredLog recovered);
+            _files,
+            _root + "/wal",
+            new ClusterId(1),
+            LogDriver.Small,
+            new EntryId(batches - 1, 1),
+            out RecoveredLog recovered
+        );
         Assert.Equal("[40..40]/1", LogDriver.Describe(recovered.Batches));
         Assert.InRange(_files.ListFiles(_root + "/wal").Count(name => name.EndsWith(".wal")), 1, 5);
     }
@@ -125,7 +160,8 @@ public abstract class FileSystemContract : IDisposable
         Assert.Equal($"{_root}/f: it is a file, not a directory", Refused(_root + "/f"));
         Assert.Equal($"{_root}/f/d: {_root}/f is a file, not a directory", Refused(_root + "/f/d"));
 
-        string Refused(string path) => Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(_files, path)).Message;
+        string Refused(string path) =>
+            Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(_files, path)).Message;
     }
 
     [Fact]

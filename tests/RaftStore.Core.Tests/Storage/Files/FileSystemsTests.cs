@@ -11,12 +11,15 @@ public sealed class FileSystemsTests
     [InlineData("portable", true, typeof(PortableFileSystem))]
     [InlineData(null, false, typeof(PortableFileSystem))]
     [InlineData("portable", false, typeof(PortableFileSystem))]
-    public void Select_ValidName_ReturnsThatFileSystem(string? name, bool isLinux, Type expected) => Assert.IsType(expected, FileSystems.Select(name, isLinux));
+    public void Select_ValidName_ReturnsThatFileSystem(string? name, bool isLinux, Type expected) =>
+        Assert.IsType(expected, FileSystems.Select(name, isLinux));
 
     [Theory]
     [InlineData("memory", true)]
     [InlineData("posix", false)]
-    public void Select_InvalidName_SaysWhatToUse(string name, bool isLinux) => Assert.Equal(
-        $"RAFTSTORE_FILE_SYSTEM is '{name}'. Use 'portable', or 'posix' on Linux, or unset it.",
-        Assert.Throws<FormatException>(() => FileSystems.Select(name, isLinux)).Message);
+    public void Select_InvalidName_SaysWhatToUse(string name, bool isLinux) =>
+        Assert.Equal(
+            $"RAFTSTORE_FILE_SYSTEM is '{name}'. Use 'portable', or 'posix' on Linux, or unset it.",
+            Assert.Throws<FormatException>(() => FileSystems.Select(name, isLinux)).Message
+        );
 }

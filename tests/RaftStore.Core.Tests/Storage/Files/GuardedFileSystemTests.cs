@@ -65,14 +65,18 @@ public sealed class GuardedFileSystemTests
             node.Write(new HardState(1, N2));
             node.Disk.Exchange("data/wal", older);
 
-            // The first three operations make the marker durable. Until then, the node is in the position of one that has not noticed the loss.
+            // The first three operations make the marker durable. Until then, the node is in the position of one that
+            // has not noticed the loss.
             node.Disk.CrashAt(operation);
             isRewritten = Record.Exception(() => node.Files.Check()) is not CrashException;
             node.Disk.PowerCut(seed: operation);
 
             string? found = Recover(node.Disk);
             refusals += found is null ? 1 : 0;
-            Assert.True(found == node.Promised || (found is null && !isRewritten), $"a power cut at operation {operation} leaves: {found}");
+            Assert.True(
+                found == node.Promised || (found is null && !isRewritten),
+                $"a power cut at operation {operation} leaves: {found}"
+            );
         }
 
         Assert.True(refusals > 20);
@@ -233,7 +237,9 @@ public sealed class GuardedFileSystemTests
         Directory.Delete(root, recursive: true);
     }
 
-    /// <summary>The vote and the last entry with which a node would start; null if it would refuse the directory.</summary>
+    /// <summary>
+    /// The vote and the last entry with which a node would start; null if it would refuse the directory.
+    /// </summary>
     private static string? Recover(SimulatedDisk disk)
     {
         using DataDirectory directory = DataDirectory.Open(disk, "data");
@@ -243,7 +249,9 @@ public sealed class GuardedFileSystemTests
         }
 
         ClusterId cluster = directory.Identity!.Cluster;
-        EntryId snapshot = SnapshotStore.OpenReadOnly(disk, directory.SnapshotPath, cluster).Latest!.Metadata.LastIncluded;
+        EntryId snapshot = SnapshotStore
+            .OpenReadOnly(disk, directory.SnapshotPath, cluster)
+            .Latest!.Metadata.LastIncluded;
         RecoveredLog log = WriteAheadLog.Read(disk, directory.WalPath, cluster, LogDriver.Small, snapshot);
         return $"{log.HardState}, {log.Batches[^1].Last}";
     }
@@ -285,12 +293,14 @@ public sealed class GuardedFileSystemTests
         public void Write(HardState vote)
         {
             EntryId entry = new(++_lastIndex, vote.Term);
-            Log.Append(new PersistRequest
-            {
-                Token = new PersistToken(entry.Index),
-                HardState = vote,
-                Batches = [LogDriver.Batch(entry.Index, entry.Term, payloadBytes: 20_000)],
-            });
+            Log.Append(
+                new PersistRequest
+                {
+                    Token = new PersistToken(entry.Index),
+                    HardState = vote,
+                    Batches = [LogDriver.Batch(entry.Index, entry.Term, payloadBytes: 20_000)],
+                }
+            );
             Log.Sync();
             Promised = $"{vote}, {entry}";
         }

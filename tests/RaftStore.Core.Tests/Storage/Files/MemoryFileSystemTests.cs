@@ -19,7 +19,10 @@ public sealed class MemoryFileSystemTests() : FileSystemContract(new MemoryFileS
     [Fact]
     public void DataSync_HookThrows_Fails()
     {
-        MemoryFileSystem files = new() { BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, Errno.InputOutput, "broken") };
+        MemoryFileSystem files = new()
+        {
+            BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, Errno.InputOutput, "broken"),
+        };
         using IFile file = files.Open("f", FileOpenMode.CreateNew);
 
         Check("fdatasync", "f", Errno.InputOutput, file.DataSync);

@@ -12,7 +12,10 @@ public sealed class PortableFileSystemTests() : FileSystemContract(new PortableF
         Files.CreateDirectory(Root + "/d/e");
         using IFile file = Files.Open(Root + "/d/e/f", FileOpenMode.CreateNew);
 
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, File.GetUnixFileMode(Root + "/d/e"));
+        Assert.Equal(
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,
+            File.GetUnixFileMode(Root + "/d/e")
+        );
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Root + "/d/e/f"));
     }
 

@@ -30,7 +30,9 @@ public sealed class PosixFileSystemTests() : FileSystemContract(new PosixFileSys
         File.WriteAllText(Root + "/f", "");
         File.CreateSymbolicLink(Root + "/link", "f");
 
-        Assert.All([Root + "/f", Root + "/link", Root, Root + "/none"], path => Assert.False(PosixFileSystem.IsSpecialFile(path), path));
+        Assert.All([Root + "/f", Root + "/link", Root, Root + "/none"], path =>
+            Assert.False(PosixFileSystem.IsSpecialFile(path), path)
+        );
         Assert.True(PosixFileSystem.IsSpecialFile("/dev/null"));
     }
 
@@ -40,14 +42,19 @@ public sealed class PosixFileSystemTests() : FileSystemContract(new PosixFileSys
         Files.CreateDirectory(Root + "/d/e");
         using IFile file = Files.Open(Root + "/d/e/f", FileOpenMode.CreateNew);
 
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, File.GetUnixFileMode(Root + "/d/e"));
+        Assert.Equal(
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,
+            File.GetUnixFileMode(Root + "/d/e")
+        );
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Root + "/d/e/f"));
     }
 
     [Fact]
     public void CreateDirectory_ParentNotWritable_Fails()
     {
-        StorageIoException failure = Assert.Throws<StorageIoException>(() => Files.CreateDirectory("/proc/raftstore/deep"));
+        StorageIoException failure = Assert.Throws<StorageIoException>(() =>
+            Files.CreateDirectory("/proc/raftstore/deep")
+        );
 
         Assert.Equal(("mkdir", "/proc/raftstore"), (failure.Operation, failure.Path));
     }

@@ -4,7 +4,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>The simulator's disk, for tests that try a fault at every operation. The fault comes before the operation has any effect.</summary>
+/// <summary>
+/// The simulator's disk, for tests that try a fault at every operation. The fault comes before the operation has any
+/// effect.
+/// </summary>
 internal sealed class ScriptedDisk : SimulatedDisk
 {
     private int _crashAt = int.MaxValue;
@@ -20,7 +23,10 @@ internal sealed class ScriptedDisk : SimulatedDisk
     /// <summary>The paths of all files.</summary>
     public IEnumerable<string> Paths => PathsBelow("");
 
-    /// <summary>From the given operation on, all throw a <see cref="CrashException"/>, so that nothing is cleaned up. The next operation is 1.</summary>
+    /// <summary>
+    /// From the given operation on, all throw a <see cref="CrashException"/>, so that nothing is cleaned up. The next
+    /// operation is 1.
+    /// </summary>
     public void CrashAt(int operation) => _crashAt = Journal.Count + operation;
 
     /// <summary>Makes one operation fail. The next operation is 1.</summary>
@@ -78,7 +84,9 @@ internal sealed class ScriptedDisk : SimulatedDisk
         return copy;
     }
 
-    /// <summary>The system tried to write the unsynced data, and failed. No process is left that would get the error.</summary>
+    /// <summary>
+    /// The system tried to write the unsynced data, and failed. No process is left that would get the error.
+    /// </summary>
     public void FailWriteback(int seed) => AllFiles().ForEach(file => file.FailSync(Seeded(seed), mayEvict: false));
 
     /// <summary>The system needs memory, and drops the pages that it considers written.</summary>
@@ -88,7 +96,12 @@ internal sealed class ScriptedDisk : SimulatedDisk
     public HashSet<string> MountPoints { get; } = [];
 
     public override FileStatus? Stat(string path) =>
-        base.Stat(path) is { } found && MountPoints.Contains(path) ? found with { Id = found.Id with { Device = 1 } } : base.Stat(path);
+        base.Stat(path) is { } found && MountPoints.Contains(path)
+            ? found with
+            {
+                Id = found.Id with { Device = 1 },
+            }
+            : base.Stat(path);
 
     internal override void BeforeOperation(string name, string path, long offsetBytes, int lengthBytes)
     {
@@ -107,8 +120,10 @@ internal sealed class ScriptedDisk : SimulatedDisk
 
     private static RandomStream Seeded(int seed) => new((ulong)seed, "disk");
 
-    private IEnumerable<string> PathsBelow(string directory) => ListFiles(directory).Select(name => Path.Combine(directory, name))
-        .Concat(ListDirectories(directory).SelectMany(name => PathsBelow(Path.Combine(directory, name))));
+    private IEnumerable<string> PathsBelow(string directory) =>
+        ListFiles(directory)
+            .Select(name => Path.Combine(directory, name))
+            .Concat(ListDirectories(directory).SelectMany(name => PathsBelow(Path.Combine(directory, name))));
 }
 
 /// <summary>The process or its machine stopped here.</summary>

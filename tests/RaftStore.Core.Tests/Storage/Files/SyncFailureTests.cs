@@ -5,11 +5,16 @@ using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>Real failures of real system calls: we must see the errors that the base class library hides (catalogue 46).</summary>
+/// <summary>
+/// Real failures of real system calls: we must see the errors that the base class library hides (catalogue 46).
+/// </summary>
 [Trait("Category", "Extended")]
 public sealed class SyncFailureTests : IDisposable
 {
-    private readonly string _directory = System.IO.Path.Combine(System.IO.Path.GetTempPath(), "raftstore-sync-" + Guid.NewGuid().ToString("N"));
+    private readonly string _directory = System.IO.Path.Combine(
+        System.IO.Path.GetTempPath(),
+        "raftstore-sync-" + Guid.NewGuid().ToString("N")
+    );
 
     public void Dispose()
     {
@@ -39,8 +44,9 @@ public sealed class SyncFailureTests : IDisposable
                 Assert.True(hasFailed, $"fdatasync {number} failed with {error}, and nobody noticed:\n{output}");
                 Assert.Contains("fdatasync", output);
 
-                // The page cache still has the written data, so a restart may find one batch more than was acknowledged, but never fewer. Once it has
-                // repaired the log, its findings are durable, although no later sync writes what the failed one left.
+                // The page cache still has the written data, so a restart may find one batch more than was
+                // acknowledged, but never fewer. Once it has repaired the log, its findings are durable, although no
+                // later sync writes what the failed one left.
                 ScriptedDisk disk = AsLinuxLeavesIt(seed: number);
                 int found = Recovered(disk);
                 Assert.InRange(found, acknowledged, acknowledged + 1);
@@ -90,8 +96,22 @@ public sealed class SyncFailureTests : IDisposable
         Directory.CreateDirectory(_directory);
         string probe = typeof(SyncProbe).Assembly.Location;
         string[] trace = injection == "inject=none" ? [] : ["-e", injection];
-        ProgramResult ran = await ProgramResult.RunAsync("strace",
-            ["-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", .. trace, "dotnet", probe, "sync-probe", _directory + "/wal"]);
+        ProgramResult ran = await ProgramResult.RunAsync(
+            "strace",
+            [
+                "-f",
+                "-qq",
+                "-o",
+                "/dev/null",
+                "-e",
+                "trace=fdatasync,fsync",
+                .. trace,
+                "dotnet",
+                probe,
+                "sync-probe",
+                _directory + "/wal",
+            ]
+        );
         Assert.True(ran.Code is 0 or 4, $"exit code {ran.Code}: {ran.Printed}");
         Assert.Equal(ran.Code == 4, ran.Printed.Contains("failed: "));
         return ran.Printed;
@@ -129,7 +149,14 @@ public sealed class SyncFailureTests : IDisposable
 
     private static int Recovered(ScriptedDisk disk)
     {
-        using WriteAheadLog log = WriteAheadLog.Open(disk, LogDriver.Directory, new ClusterId(1), LogDriver.Small, EntryId.Zero, out RecoveredLog recovered);
+        using WriteAheadLog log = WriteAheadLog.Open(
+            disk,
+            LogDriver.Directory,
+            new ClusterId(1),
+            LogDriver.Small,
+            EntryId.Zero,
+            out RecoveredLog recovered
+        );
         return recovered.Batches.Count;
     }
 }

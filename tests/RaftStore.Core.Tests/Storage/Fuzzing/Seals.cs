@@ -6,7 +6,9 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests.Fuzzing;
 
-/// <summary>Gives modified files correct checksums, as far as their lengths still tell where the checksums are.</summary>
+/// <summary>
+/// Gives modified files correct checksums, as far as their lengths still tell where the checksums are.
+/// </summary>
 internal static class Seals
 {
     /// <summary>A segment of the log: its header, and the chain of its records.</summary>
@@ -19,7 +21,7 @@ internal static class Seals
         }
 
         uint chain = Seal(sealedBytes.AsSpan(0, SegmentHeader.Bytes));
-        for (long offset = SegmentHeader.Bytes; offset + RecordHeader.Bytes <= sealedBytes.Length;)
+        for (long offset = SegmentHeader.Bytes; offset + RecordHeader.Bytes <= sealedBytes.Length; )
         {
             Span<byte> record = sealedBytes.AsSpan((int)offset);
             uint bodyBytes = BinaryPrimitives.ReadUInt32LittleEndian(record[32..]);
@@ -77,13 +79,19 @@ internal static class Seals
                 break;
             }
 
-            chain = SnapshotFormat.BlockCrc(chain, sealedBytes.AsSpan(offset + SnapshotFormat.BlockHeaderBytes, (int)length));
+            chain = SnapshotFormat.BlockCrc(
+                chain,
+                sealedBytes.AsSpan(offset + SnapshotFormat.BlockHeaderBytes, (int)length)
+            );
             BinaryPrimitives.WriteUInt32LittleEndian(sealedBytes.AsSpan(offset + sizeof(uint)), chain);
             offset += SnapshotFormat.BlockHeaderBytes + (int)length;
         }
 
         SHA256.HashData(sealedBytes.AsSpan(0, trailer), sealedBytes.AsSpan(trailer + 24));
-        BinaryPrimitives.WriteUInt32LittleEndian(sealedBytes.AsSpan(trailer + 4), Crc32C.Compute(sealedBytes.AsSpan(trailer + 8)));
+        BinaryPrimitives.WriteUInt32LittleEndian(
+            sealedBytes.AsSpan(trailer + 4),
+            Crc32C.Compute(sealedBytes.AsSpan(trailer + 8))
+        );
         return sealedBytes;
     }
 

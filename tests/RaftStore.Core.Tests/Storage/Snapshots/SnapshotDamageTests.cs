@@ -50,7 +50,12 @@ public sealed class SnapshotDamageTests
         ScriptedDisk disk = Holding(42, [1, 2, 3], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         byte[] content = disk.Content(path);
-        SnapshotFormat.EncodeTrailer(content.AsSpan(^SnapshotFormat.TrailerBytes..), blockCount: 1, contentBytes: 3, hash: [1]);
+        SnapshotFormat.EncodeTrailer(
+            content.AsSpan(^SnapshotFormat.TrailerBytes..),
+            blockCount: 1,
+            contentBytes: 3,
+            hash: [1]
+        );
         disk.SetContent(path, content);
         using SnapshotFileReader backup = SnapshotFileReader.OpenBackup(disk.Open(path, FileOpenMode.Read), path);
 
@@ -78,7 +83,11 @@ public sealed class SnapshotDamageTests
     public void Blocks_Reordered_AreRefused()
     {
         byte[] block = SnapshotStoreTests.Content(SnapshotFormat.MaxBlockBytes);
-        ScriptedDisk disk = Holding(42, [.. block, .. block.Select(value => (byte)(value ^ 0xFF))], out SnapshotFile file);
+        ScriptedDisk disk = Holding(
+            42,
+            [.. block, .. block.Select(value => (byte)(value ^ 0xFF))],
+            out SnapshotFile file
+        );
         string path = $"{Dir}/{file.FileName}";
         byte[] content = disk.Content(path);
         int blockBytes = SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes;
@@ -97,7 +106,10 @@ public sealed class SnapshotDamageTests
     {
         ScriptedDisk disk = Holding(42, [1, 2, 3], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
-        Assert.Contains("belongs to cluster", Assert.Throws<DataDirectoryException>(() => SnapshotStore.Open(disk, Dir, new ClusterId(1))).Message);
+        Assert.Contains(
+            "belongs to cluster",
+            Assert.Throws<DataDirectoryException>(() => SnapshotStore.Open(disk, Dir, new ClusterId(1))).Message
+        );
 
         ScriptedDisk renamed = disk.Clone();
         renamed.Rename(path, $"{Dir}/{SnapshotFormat.NameOf(new EntryId(43, 2))}");
@@ -106,7 +118,10 @@ public sealed class SnapshotDamageTests
         byte[] content = disk.Content(path);
         int headerBytes = content[8];
         content[4] = 3;
-        BinaryPrimitives.WriteUInt32LittleEndian(content.AsSpan(headerBytes - 4), Crc32C.Compute(content.AsSpan(0, headerBytes - 4)));
+        BinaryPrimitives.WriteUInt32LittleEndian(
+            content.AsSpan(headerBytes - 4),
+            Crc32C.Compute(content.AsSpan(0, headerBytes - 4))
+        );
         disk.SetContent(path, content);
         Assert.Contains("format 3", Assert.Throws<DataDirectoryException>(() => Open(disk)).Message);
     }
@@ -308,7 +323,10 @@ public sealed class SnapshotDamageTests
             disk.PowerCut(step);
             SnapshotStore reopened = Open(disk);
             byte[] found = SnapshotStoreTests.Read(reopened, reopened.Latest!);
-            Assert.True(found.AsSpan().SequenceEqual(right) || (!committed && found.AsSpan().SequenceEqual(wrong)), $"step {step}");
+            Assert.True(
+                found.AsSpan().SequenceEqual(right) || (!committed && found.AsSpan().SequenceEqual(wrong)),
+                $"step {step}"
+            );
         }
     }
 

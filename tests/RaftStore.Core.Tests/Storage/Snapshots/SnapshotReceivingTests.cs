@@ -7,7 +7,9 @@ using static RaftStore.Storage.Tests.SnapshotDamageTests;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>Snapshots that arrive from another node in chunks: loss, disorder, damage, and a process that ends midway.</summary>
+/// <summary>
+/// Snapshots that arrive from another node in chunks: loss, disorder, damage, and a process that ends midway.
+/// </summary>
 public sealed class SnapshotReceivingTests
 {
     private const string Dir = SnapshotStoreTests.Directory;
@@ -29,7 +31,10 @@ public sealed class SnapshotReceivingTests
             Assert.Equal(offset <= before ? Math.Max(before, offset + count) : before, held);
         }
 
-        Assert.Equal(SnapshotStoreTests.Content(5000), SnapshotStoreTests.Read(store, SnapshotStoreTests.Complete(store, sent.Metadata)));
+        Assert.Equal(
+            SnapshotStoreTests.Content(5000),
+            SnapshotStoreTests.Read(store, SnapshotStoreTests.Complete(store, sent.Metadata))
+        );
     }
 
     [Fact]
@@ -38,7 +43,10 @@ public sealed class SnapshotReceivingTests
         ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
         SnapshotStore store = Open(new ScriptedDisk());
-        Assert.Equal(1000, store.Receive(SnapshotStoreTests.Metadata(15) with { LengthBytes = 9999 }, 0, new byte[1000]));
+        Assert.Equal(
+            1000,
+            store.Receive(SnapshotStoreTests.Metadata(15) with { LengthBytes = 9999 }, 0, new byte[1000])
+        );
 
         Assert.Equal(0, store.Receive(sent.Metadata, 1000, file.AsSpan(1000, 10)));
         Assert.Equal(file.Length, store.Receive(sent.Metadata, 0, file));
@@ -56,11 +64,17 @@ public sealed class SnapshotReceivingTests
         SnapshotStore store = Open(disk);
         Assert.Equal(30_000, store.Receive(sent.Metadata, 0, file.AsSpan(0, 1000)));
         Assert.Equal(file.Length, store.Receive(sent.Metadata, 30_000, file.AsSpan(30_000)));
-        Assert.Equal(SnapshotStoreTests.Content(50_000), SnapshotStoreTests.Read(store, SnapshotStoreTests.Complete(store, sent.Metadata)));
+        Assert.Equal(
+            SnapshotStoreTests.Content(50_000),
+            SnapshotStoreTests.Read(store, SnapshotStoreTests.Complete(store, sent.Metadata))
+        );
 
         // With a file of another snapshot, or none, it starts again.
         Open(disk).Receive(sent.Metadata, 0, file.AsSpan(0, 30_000));
-        Assert.Equal(0, Open(disk).Receive(sent.Metadata with { LastIncluded = new EntryId(21, 2) }, 30_000, file.AsSpan(0, 10)));
+        Assert.Equal(
+            0,
+            Open(disk).Receive(sent.Metadata with { LastIncluded = new EntryId(21, 2) }, 30_000, file.AsSpan(0, 10))
+        );
     }
 
     [Fact]
@@ -88,7 +102,11 @@ public sealed class SnapshotReceivingTests
     public void LargeSnapshot_WrittenOrReceived_SyncsInSmallSteps()
     {
         ScriptedDisk disk = new();
-        SnapshotFile sent = SnapshotStoreTests.Write(Open(disk), SnapshotStoreTests.Metadata(20), SnapshotStoreTests.Content(9 << 20));
+        SnapshotFile sent = SnapshotStoreTests.Write(
+            Open(disk),
+            SnapshotStoreTests.Metadata(20),
+            SnapshotStoreTests.Content(9 << 20)
+        );
         AssertSyncedSteadily(disk);
 
         byte[] file = disk.Content($"{Dir}/{sent.FileName}");
@@ -106,7 +124,8 @@ public sealed class SnapshotReceivingTests
 
     private static void AssertSyncedSteadily(ScriptedDisk disk)
     {
-        int unsynced = 0, syncs = 0;
+        int unsynced = 0,
+            syncs = 0;
         foreach (string line in disk.Journal)
         {
             if (line.StartsWith("pwrite"))
@@ -129,7 +148,8 @@ public sealed class SnapshotReceivingTests
     {
         ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(50_000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
-        int resumed = 0, refused = 0;
+        int resumed = 0,
+            refused = 0;
         for (int seed = 0; seed < 60; seed++)
         {
             ScriptedDisk disk = new();

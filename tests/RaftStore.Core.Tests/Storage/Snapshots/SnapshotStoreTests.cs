@@ -12,9 +12,13 @@ public sealed class SnapshotStoreTests
     internal const string Directory = "snapshots";
     internal static readonly ClusterId Cluster = new(0x1122334455667788);
 
-    internal static SnapshotMetadata Metadata(long index, long term = 2) => new(
-        new EntryId(index, term), 777,
-            new Configuration([new Member(N1, "n1", "h1:1", "http://h1:2"), new Member(N2, "nö", "h2:1", "")]), 0);
+    internal static SnapshotMetadata Metadata(long index, long term = 2) =>
+        new(
+            new EntryId(index, term),
+            777,
+            new Configuration([new Member(N1, "n1", "h1:1", "http://h1:2"), new Member(N2, "nö", "h2:1", "")]),
+            0
+        );
 
     internal static byte[] Content(int length, int seed = 1)
     {

@@ -5,8 +5,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>A sync fails and the process ends. The next process reads data from memory that counts as written but is not on the disk (catalogue
-/// 82).</summary>
+/// <summary>
+/// A sync fails and the process ends. The next process reads data from memory that counts as written but is not on the
+/// disk (catalogue 82).
+/// </summary>
 public sealed class FailedSyncTests
 {
     [Theory]
@@ -39,14 +41,33 @@ public sealed class FailedSyncTests
             LogDriver driver = FailToSync(payloadBytes: 2000, seed);
             driver.Log!.Dispose();
             driver.Disk.Restart();
-            using (DurableLogEndFile durable = DurableLogEndFile.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster))
+            using (
+                DurableLogEndFile durable = DurableLogEndFile.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster)
+            )
             {
-                ScannedLog scanned = LogScanner.Scan(driver.Disk, LogDriver.Directory, LogDriver.Cluster, durable.Value, wantedAfter: 0, maxTerm: 1,
-                    markStepBytes: 1);
+                ScannedLog scanned = LogScanner.Scan(
+                    driver.Disk,
+                    LogDriver.Directory,
+                    LogDriver.Cluster,
+                    durable.Value,
+                    wantedAfter: 0,
+                    maxTerm: 1,
+                    markStepBytes: 1
+                );
                 driver.Disk.DropCaches();
-                if (Record.Exception(
-                    () => LogTailRewriter.MakeDurable(driver.Disk, LogDriver.Directory, durable.Value.Position, scanned.End, scanned.Chain, DataKeys.None))
-                    is { } refusal)
+                if (
+                    Record.Exception(() =>
+                        LogTailRewriter.MakeDurable(
+                            driver.Disk,
+                            LogDriver.Directory,
+                            durable.Value.Position,
+                            scanned.End,
+                            scanned.Chain,
+                            DataKeys.None
+                        )
+                    ) is
+                    { } refusal
+                )
                 {
                     Assert.Contains("Start this node again", Assert.IsType<StorageIoException>(refusal).Message);
                     dropped++;
@@ -70,7 +91,12 @@ public sealed class FailedSyncTests
         for (int seed = 0; seed < 20; seed++)
         {
             LogDriver driver = FailToSync(payloadBytes: 100, seed);
-            using (IFile segment = driver.Disk.Open(WalDirectory.SegmentPath(LogDriver.Directory, 1), FileOpenMode.ReadWrite))
+            using (
+                IFile segment = driver.Disk.Open(
+                    WalDirectory.SegmentPath(LogDriver.Directory, 1),
+                    FileOpenMode.ReadWrite
+                )
+            )
             {
                 // Leaves a part of the first entry in the cache only.
                 byte[] part = new byte[8192];

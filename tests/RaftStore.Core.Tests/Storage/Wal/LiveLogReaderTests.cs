@@ -5,7 +5,9 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary><see cref="LogDriver.Open"/> checks before every start in every test that this reader finds the same as a start.</summary>
+/// <summary>
+/// <see cref="LogDriver.Open"/> checks before every start in every test that this reader finds the same as a start.
+/// </summary>
 public sealed class LiveLogReaderTests
 {
     private static readonly HardState Term1 = new(1, N1);
@@ -28,10 +30,13 @@ public sealed class LiveLogReaderTests
         reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true);
         Assert.Equal(new EntryId(60, 1), reader.Last);
 
-        DataDirectoryException refusal =
-            Assert.Throws<DataDirectoryException>(() => reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (path, _) => path != first));
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+            reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (path, _) => path != first)
+        );
         Assert.Equal(first, refusal.Path);
-        Assert.Throws<DataDirectoryException>(() => reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true));
+        Assert.Throws<DataDirectoryException>(() =>
+            reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true)
+        );
     }
 
     [Fact]

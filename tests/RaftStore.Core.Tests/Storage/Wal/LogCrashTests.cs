@@ -5,8 +5,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>Power cuts and failing operations at every point of random workloads. The segments have 64 KiB, so that each workload has many changes of
-/// segment, purges and recycled files.</summary>
+/// <summary>
+/// Power cuts and failing operations at every point of random workloads. The segments have 64 KiB, so that each
+/// workload has many changes of segment, purges and recycled files.
+/// </summary>
 public sealed class LogCrashTests
 {
     private const int Steps = 60;
@@ -106,12 +108,17 @@ public sealed class LogCrashTests
             catch (StorageIoException failure)
             {
                 // After a failed sync of a directory, the file system fails everything with EIO.
-                Assert.True(failure.Errno == errno || (disk.HasGivenUp && failure.Errno == 5), $"{context}: {failure.Message}");
+                Assert.True(
+                    failure.Errno == errno || (disk.HasGivenUp && failure.Errno == 5),
+                    $"{context}: {failure.Message}"
+                );
                 if (log is not null)
                 {
                     // Nothing is retried: the disk works again, and the log still refuses.
                     Assert.Throws<StorageIoException>(log.Sync);
-                    Assert.Throws<StorageIoException>(() => log.Append(new PersistRequest { Token = new PersistToken(0) }));
+                    Assert.Throws<StorageIoException>(() =>
+                        log.Append(new PersistRequest { Token = new PersistToken(0) })
+                    );
                     Assert.Throws<StorageIoException>(() => log.Purge(1));
                 }
             }

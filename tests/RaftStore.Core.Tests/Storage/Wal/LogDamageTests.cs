@@ -43,7 +43,11 @@ public sealed class LogDamageTests
     private static int EndOf(ScriptedDisk disk)
     {
         byte[] slots = disk.Content(DurablePath);
-        int newer = BinaryPrimitives.ReadInt64LittleEndian(slots.AsSpan(24)) > BinaryPrimitives.ReadInt64LittleEndian(slots.AsSpan(4096 + 24)) ? 0 : 4096;
+        int newer =
+            BinaryPrimitives.ReadInt64LittleEndian(slots.AsSpan(24))
+            > BinaryPrimitives.ReadInt64LittleEndian(slots.AsSpan(4096 + 24))
+                ? 0
+                : 4096;
         return (int)BinaryPrimitives.ReadInt64LittleEndian(slots.AsSpan(newer + 40));
     }
 
@@ -104,21 +108,30 @@ public sealed class LogDamageTests
                 // A cut within zeros at the end, such as the last record's padding, loses nothing.
                 bool losesNothing = after.AsSpan(cut..end).SequenceEqual(before.AsSpan(cut..end));
                 Assert.True(losesNothing == (found == all), $"sync {sync}, cut {cut} of {end}: {found}");
-                Assert.True(cut > start || (found == synced && recovered.TornBytes == 0), $"sync {sync}, cut {cut}: {found}");
+                Assert.True(
+                    cut > start || (found == synced && recovered.TornBytes == 0),
+                    $"sync {sync}, cut {cut}: {found}"
+                );
 
                 // Dropped records stay dropped, and the log accepts new ones.
                 using (WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog again))
                 {
                     Assert.Equal(LogDriver.Describe(recovered.Batches), LogDriver.Describe(again.Batches));
                     long next = again.Batches[^1].LastIndex + 1;
-                    log.Append(new PersistRequest { Token = new PersistToken(1), Batches = [LogDriver.Batch(next, 2, 1, 5)] });
+                    log.Append(
+                        new PersistRequest { Token = new PersistToken(1), Batches = [LogDriver.Batch(next, 2, 1, 5)] }
+                    );
                     log.Sync();
                 }
 
                 using (LogDriver.Open(disk, out RecoveredLog longer))
                 {
-                    Assert.Equal(LogDriver.Describe(recovered.Batches.Append(LogDriver.Batch(longer.Batches[^1].FirstIndex, 2, 1, 5))),
-                        LogDriver.Describe(longer.Batches));
+                    Assert.Equal(
+                        LogDriver.Describe(
+                            recovered.Batches.Append(LogDriver.Batch(longer.Batches[^1].FirstIndex, 2, 1, 5))
+                        ),
+                        LogDriver.Describe(longer.Batches)
+                    );
                 }
             }
         }
@@ -143,7 +156,11 @@ public sealed class LogDamageTests
         int used = path == Segment1 ? EndOf(whole) : content.Length;
         int refused = 0;
         int tried = 0;
-        for (int place = 0; place < Math.Min(content.Length, used + 600); place += place is > 1000 and < 4000 or > 5000 ? 61 : 1)
+        for (
+            int place = 0;
+            place < Math.Min(content.Length, used + 600);
+            place += place is > 1000 and < 4000 or > 5000 ? 61 : 1
+        )
         {
             tried += place < used ? 1 : 0;
             ScriptedDisk disk = whole.Clone();
@@ -163,8 +180,12 @@ public sealed class LogDamageTests
             }
         }
 
-        // Every byte of a log below its durable end matters, except the padding of records; each of the small files has a second copy.
-        Assert.True(path == Segment1 ? refused > tried * 9 / 10 : refused == 0, $"{refused} flips of {tried} were refused");
+        // Every byte of a log below its durable end matters, except the padding of records; each of the small files has
+        // a second copy.
+        Assert.True(
+            path == Segment1 ? refused > tried * 9 / 10 : refused == 0,
+            $"{refused} flips of {tried} were refused"
+        );
     }
 
     [Theory]
@@ -234,7 +255,8 @@ public sealed class LogDamageTests
     [Fact]
     public void AcknowledgedRecord_RotsWithOldDurableEnd_LaterRecordProvesIt()
     {
-        // After a power cut the slots may be as old as the last opening. The records of the third sync repeat where the second ended.
+        // After a power cut the slots may be as old as the last opening. The records of the third sync repeat where the
+        // second ended.
         List<ScriptedDisk> states = [];
         ScriptedDisk disk = SmallLog(out _, (state, _) => states.Add(state));
         int place = EndOf(states[0]) + 20;
@@ -291,8 +313,8 @@ public sealed class LogDamageTests
     [Fact]
     public void DroppedRecord_AfterRewrittenOne_StaysDropped()
     {
-        // The record after the torn one is intact and chained to it. The leader sends the torn one's batch again: the same bytes in the same place, except
-        // for the epoch.
+        // The record after the torn one is intact and chained to it. The leader sends the torn one's batch again: the
+        // same bytes in the same place, except for the epoch.
         LogDriver driver = new LogDriver().Start();
         driver.Write(Vote, batches: [LogDriver.Batch(1, 1)]);
         int end = EndOf(driver.Disk);
@@ -319,7 +341,6 @@ public sealed class LogDamageTests
         [
             LogDriver.Describe(old.Batches),
             LogDriver.Describe(full.Batches),
-
             // The third sync cuts the log before it appends, and the fourth appends two.
             LogDriver.Describe(old.Batches.Where(batch => batch.FirstIndex < 4)),
             LogDriver.Describe(full.Batches.SkipLast(1)),

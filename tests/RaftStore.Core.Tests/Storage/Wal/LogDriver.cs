@@ -8,7 +8,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>A log over a <see cref="ScriptedDisk"/>, with a record of what was requested and acknowledged: the model for a recovered log.</summary>
+/// <summary>
+/// A log over a <see cref="ScriptedDisk"/>, with a record of what was requested and acknowledged: the model for a
+/// recovered log.
+/// </summary>
 internal sealed class LogDriver
 {
     public const string Directory = "wal";
@@ -33,13 +36,23 @@ internal sealed class LogDriver
     /// <summary>The batches that the last start found, as <see cref="Describe"/> shows them.</summary>
     public string RecoveredBatches => Describe(Recovered.Batches);
 
-    /// <summary>Opens the log in any state. It also compares the result of reading only the log's end before, and of delivering the committed part while
-    /// reading.</summary>
-    public static WriteAheadLog Open(IFileSystem disk, out RecoveredLog recovered, EntryId snapshot = default, WalOptions? options = null)
+    /// <summary>
+    /// Opens the log in any state. It also compares the result of reading only the log's end before, and of delivering
+    /// the committed part while reading.
+    /// </summary>
+    public static WriteAheadLog Open(
+        IFileSystem disk,
+        out RecoveredLog recovered,
+        EntryId snapshot = default,
+        WalOptions? options = null
+    )
     {
         // As the data directory does for a node. The log does not sync the parent of its directory.
         DurableFiles.CreateDirectory(disk, Directory);
-        string? end = disk.FileExists($"{Directory}/hardstate") && disk.FileExists($"{Directory}/durable") ? ReadEnd(disk, snapshot, options) : null;
+        string? end =
+            disk.FileExists($"{Directory}/hardstate") && disk.FileExists($"{Directory}/durable")
+                ? ReadEnd(disk, snapshot, options)
+                : null;
         string? pieces = end is null ? null : ReadPieces(disk, snapshot, options ?? Small);
         WriteAheadLog log;
         try
@@ -65,7 +78,13 @@ internal sealed class LogDriver
     }
 
     /// <summary>A batch whose payloads are <paramref name="payload"/> repeated.</summary>
-    public static EntryBatch Batch(long firstIndex, long term, int count = 1, int payloadBytes = 20, byte payload = 0x5A)
+    public static EntryBatch Batch(
+        long firstIndex,
+        long term,
+        int count = 1,
+        int payloadBytes = 20,
+        byte payload = 0x5A
+    )
     {
         ReadOnlyMemory<byte>[] payloads = new ReadOnlyMemory<byte>[count];
         for (int i = 0; i < count; i++)
@@ -85,8 +104,14 @@ internal sealed class LogDriver
         return this;
     }
 
-    public PersistRequest Request(HardState? hardState = null, EntryId? resetTo = null, long? truncateFrom = null, long commit = 0,
-        params EntryBatch[] batches) => new()
+    public PersistRequest Request(
+        HardState? hardState = null,
+        EntryId? resetTo = null,
+        long? truncateFrom = null,
+        long commit = 0,
+        params EntryBatch[] batches
+    ) =>
+        new()
         {
             Token = new PersistToken(++_token),
             HardState = hardState,
@@ -97,7 +122,13 @@ internal sealed class LogDriver
         };
 
     /// <summary>Appends and syncs.</summary>
-    public void Write(HardState? hardState = null, EntryId? resetTo = null, long? truncateFrom = null, long commit = 0, params EntryBatch[] batches)
+    public void Write(
+        HardState? hardState = null,
+        EntryId? resetTo = null,
+        long? truncateFrom = null,
+        long commit = 0,
+        params EntryBatch[] batches
+    )
     {
         Log!.Append(Request(hardState, resetTo, truncateFrom, commit, batches));
         Log.Sync();
@@ -116,7 +147,14 @@ internal sealed class LogDriver
         List<EntryBatch> committed = [];
         try
         {
-            RecoveredLog rest = WriteAheadLog.Read(disk, Directory, Cluster, options, snapshot, new ReplaySink(committed.Add, (_, _) => { }));
+            RecoveredLog rest = WriteAheadLog.Read(
+                disk,
+                Directory,
+                Cluster,
+                options,
+                snapshot,
+                new ReplaySink(committed.Add, (_, _) => { })
+            );
             Assert.DoesNotContain(rest.Batches, batch => batch.LastIndex <= rest.CommitIndex);
             return Describe([.. committed, .. rest.Batches]);
         }

@@ -7,7 +7,9 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>Bytes that are intact but wrong: from another position, another cluster, a newer version, or of impossible size.</summary>
+/// <summary>
+/// Bytes that are intact but wrong: from another position, another cluster, a newer version, or of impossible size.
+/// </summary>
 public sealed class LogForgeryTests
 {
     private const string Segment1 = "wal/0000000000000001.wal";
@@ -23,7 +25,9 @@ public sealed class LogForgeryTests
         return driver;
     }
 
-    /// <summary>Adds a record after the last one, chained and with valid checksums, but not recorded as durable.</summary>
+    /// <summary>
+    /// Adds a record after the last one, chained and with valid checksums, but not recorded as durable.
+    /// </summary>
     private static void Forge(ScriptedDisk disk, Func<RecordHeader, RecordHeader> change, byte[] body)
     {
         byte[] content = disk.Content(Segment1);
@@ -31,7 +35,16 @@ public sealed class LogForgeryTests
         Assert.True(RecordHeader.TryDecode(content.AsSpan(last), out RecordHeader before, out uint crc));
         int end = last + (int)RecordHeader.RecordBytes(before.BodyBytes);
         uint bodyCrc = body.Length >= 4 ? BinaryPrimitives.ReadUInt32LittleEndian(body) : 0;
-        RecordHeader header = new(crc, new LogPosition(1, end), RecordKind.Batch, before.Epoch, (uint)body.Length, bodyCrc, 0, default);
+        RecordHeader header = new(
+            crc,
+            new LogPosition(1, end),
+            RecordKind.Batch,
+            before.Epoch,
+            (uint)body.Length,
+            bodyCrc,
+            0,
+            default
+        );
         change(header).Encode(content.AsSpan(end));
         body.CopyTo(content.AsSpan(end + RecordHeader.Bytes));
         disk.SetContent(Segment1, content);
@@ -119,7 +132,8 @@ public sealed class LogForgeryTests
     [Fact]
     public void Batch_InSequence_IsAccepted()
     {
-        // This record is forged in the same way, but its content is valid. So the ones above are refused for their content.
+        // This record is forged in the same way, but its content is valid. So the ones above are refused for their
+        // content.
         LogDriver driver = Begun();
         Forge(driver.Disk, header => header, BatchBytes(2, 2));
         driver.Start();
@@ -229,7 +243,7 @@ public sealed class LogForgeryTests
     }
 
     [Theory]
-    [InlineData(3)]  // records in segment 2 prove it
+    [InlineData(3)] // records in segment 2 prove it
     [InlineData(30)] // segment 3 proves it
     public void SegmentInUse_DamagedHeaderAndOldDurableEnd_StillRefused(int writes)
     {
@@ -266,7 +280,12 @@ public sealed class LogForgeryTests
     public void Gap_BetweenSnapshotAndLog_IsRefused()
     {
         LogDriver driver = new LogDriver().Start();
-        driver.Write(new HardState(3, default), resetTo: new EntryId(100, 3), commit: 100, batches: [LogDriver.Batch(101, 3)]);
+        driver.Write(
+            new HardState(3, default),
+            resetTo: new EntryId(100, 3),
+            commit: 100,
+            batches: [LogDriver.Batch(101, 3)]
+        );
         driver.Log!.Dispose();
 
         Assert.Contains("missing", Refused(driver, new EntryId(99, 3)).Message);
@@ -311,7 +330,10 @@ public sealed class LogForgeryTests
         LogDriver driver = Begun();
         byte[] content = driver.Disk.Content(path);
         content[offset + 8] = 2;
-        BinaryPrimitives.WriteUInt32LittleEndian(content.AsSpan(offset), Crc32C.Compute(content.AsSpan(offset + 4, 60)));
+        BinaryPrimitives.WriteUInt32LittleEndian(
+            content.AsSpan(offset),
+            Crc32C.Compute(content.AsSpan(offset + 4, 60))
+        );
         driver.Disk.SetContent(path, content);
 
         DataDirectoryException refusal = Refused(driver);
@@ -324,8 +346,9 @@ public sealed class LogForgeryTests
     {
         LogDriver driver = Begun();
 
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
-            () => WriteAheadLog.Open(driver.Disk, LogDriver.Directory, new ClusterId(1), LogDriver.Small, default, out _));
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+            WriteAheadLog.Open(driver.Disk, LogDriver.Directory, new ClusterId(1), LogDriver.Small, default, out _)
+        );
 
         Assert.Contains("belongs to cluster 1122334455667788", refusal.Message);
     }

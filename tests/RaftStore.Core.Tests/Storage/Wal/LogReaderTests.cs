@@ -29,8 +29,13 @@ public sealed class LogReaderTests
                 kept.RemoveRange(from, kept.Count - from);
             }
 
-            EntryBatch batch = LogDriver.Batch(kept.Count == 0 ? 1 : kept[^1].LastIndex + 1, term, random.Next(1, 4), random.Next(1, 2000),
-                (byte)(round % 251));
+            EntryBatch batch = LogDriver.Batch(
+                kept.Count == 0 ? 1 : kept[^1].LastIndex + 1,
+                term,
+                random.Next(1, 4),
+                random.Next(1, 2000),
+                (byte)(round % 251)
+            );
             driver.Write(new HardState(term, NodeId.None), batches: [batch]);
             kept.Add(batch);
         }
@@ -41,7 +46,10 @@ public sealed class LogReaderTests
             LogSlice piece = driver.Log!.Reader.Read(before, kept[^1].LastIndex, 3000)!;
 
             Assert.Equal(before, piece.Before);
-            Assert.Equal(kept.Skip(place).Take(piece.Batches.Count).Select(batch => batch.Crc), piece.Batches.Select(batch => batch.Crc));
+            Assert.Equal(
+                kept.Skip(place).Take(piece.Batches.Count).Select(batch => batch.Crc),
+                piece.Batches.Select(batch => batch.Crc)
+            );
             Assert.True(piece.Batches.Count == 1 || piece.Batches.Sum(batch => batch.LengthBytes) <= 3000);
         }
     }
@@ -100,9 +108,7 @@ public sealed class LogReaderTests
 
         writer.RunOnce();
         writer.RequestPurge(95, neededAfter: 0);
-        while (writer.RunOnce() is not null)
-        {
-        }
+        while (writer.RunOnce() is not null) { }
 
         Assert.Equal(0, writer.Reader.Base.Index);
         for (long index = 101; index <= 120; index++)
@@ -153,14 +159,27 @@ public sealed class LogReaderTests
         string root = Directory.CreateTempSubdirectory("raftstore-reader").FullName;
         try
         {
-            using WriteAheadLog log = WriteAheadLog.Open(new PosixFileSystem(), root + "/wal", LogDriver.Cluster, Keeping(0), EntryId.Zero, out _);
+            using WriteAheadLog log = WriteAheadLog.Open(
+                new PosixFileSystem(),
+                root + "/wal",
+                LogDriver.Cluster,
+                Keeping(0),
+                EntryId.Zero,
+                out _
+            );
             long durable = 0;
             log.Append(new PersistRequest { Token = new PersistToken(1), HardState = Term1 });
             Task writing = Task.Run(() =>
             {
                 for (long index = 1; index <= last; index++)
                 {
-                    log.Append(new PersistRequest { Token = new PersistToken(index + 1), Batches = [LogDriver.Batch(index, 1, 1, 1500, (byte)(index % 251))] });
+                    log.Append(
+                        new PersistRequest
+                        {
+                            Token = new PersistToken(index + 1),
+                            Batches = [LogDriver.Batch(index, 1, 1, 1500, (byte)(index % 251))],
+                        }
+                    );
                     log.Sync();
                     Volatile.Write(ref durable, index);
                     if (index % 40 == 0)
@@ -171,7 +190,7 @@ public sealed class LogReaderTests
             });
 
             int read = 0;
-            for (EntryId before = EntryId.Zero; before.Index < last;)
+            for (EntryId before = EntryId.Zero; before.Index < last; )
             {
                 long upTo = Volatile.Read(ref durable);
                 if (upTo <= before.Index)
@@ -188,7 +207,12 @@ public sealed class LogReaderTests
                 }
 
                 Assert.Equal(before, piece.Before);
-                Assert.All(piece.Batches, batch => Assert.Equal(LogDriver.Batch(batch.FirstIndex, 1, 1, 1500, (byte)(batch.FirstIndex % 251)).Crc, batch.Crc));
+                Assert.All(piece.Batches, batch =>
+                    Assert.Equal(
+                        LogDriver.Batch(batch.FirstIndex, 1, 1, 1500, (byte)(batch.FirstIndex % 251)).Crc,
+                        batch.Crc
+                    )
+                );
                 before = piece.Batches[^1].Last;
                 read += piece.Batches.Count;
             }
@@ -202,5 +226,11 @@ public sealed class LogReaderTests
         }
     }
 
-    private static WalOptions Keeping(long bytes) => new() { SegmentBytes = 64 << 10, MaxRecycledSegments = 1, MaxRetainedBytes = bytes };
+    private static WalOptions Keeping(long bytes) =>
+        new()
+        {
+            SegmentBytes = 64 << 10,
+            MaxRecycledSegments = 1,
+            MaxRetainedBytes = bytes,
+        };
 }

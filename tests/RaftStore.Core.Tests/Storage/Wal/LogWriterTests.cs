@@ -13,8 +13,13 @@ public sealed class LogWriterTests
     private readonly LogDriver _driver = new LogDriver().Start();
     private long _clock;
 
-    private static PersistRequest Request(long token, params EntryBatch[] batches)
-        => new() { Token = new PersistToken(token), HardState = Term1, Batches = batches };
+    private static PersistRequest Request(long token, params EntryBatch[] batches) =>
+        new()
+        {
+            Token = new PersistToken(token),
+            HardState = Term1,
+            Batches = batches,
+        };
 
     private static int Syncs(ScriptedDisk disk) => disk.Journal.Count(line => line.StartsWith("fdatasync wal/0"));
 
@@ -96,7 +101,13 @@ public sealed class LogWriterTests
         Assert.Null(writer.RunOnce());
         Assert.False(writer.HasWork);
         writer.Enqueue(
-            new PersistRequest { Token = new PersistToken(2), HardState = new HardState(5, N2), Batches = [LogDriver.Batch(2, 1, 1, 30_000)] });
+            new PersistRequest
+            {
+                Token = new PersistToken(2),
+                HardState = new HardState(5, N2),
+                Batches = [LogDriver.Batch(2, 1, 1, 30_000)],
+            }
+        );
         LogCompletion completion = writer.RunOnce()!.Value;
         Assert.Equal(new PersistToken(2), completion.Token);
         Assert.InRange(completion.ReservedBytes, 1, 36 << 10);
@@ -112,7 +123,8 @@ public sealed class LogWriterTests
         Assert.Equal(2, _driver.Recovered.Batches.Count);
     }
 
-    // A snapshot of entries that are still queued here and replace others: only with them does the log on disk reach the purged index.
+    // A snapshot of entries that are still queued here and replace others: only with them does the log on disk reach
+    // the purged index.
     [Fact]
     public void Purge_ReplacementQueued_WaitsForIt()
     {
@@ -125,7 +137,14 @@ public sealed class LogWriterTests
         writer.RunOnce();
         HardState second = new(2, NodeId.None);
         writer.Enqueue(
-            new PersistRequest { Token = new PersistToken(6), HardState = second, TruncateFrom = 4, Batches = [LogDriver.Batch(4, 2), LogDriver.Batch(5, 2)] });
+            new PersistRequest
+            {
+                Token = new PersistToken(6),
+                HardState = second,
+                TruncateFrom = 4,
+                Batches = [LogDriver.Batch(4, 2), LogDriver.Batch(5, 2)],
+            }
+        );
         writer.RequestPurge(5);
 
         Assert.Equal(new PersistToken(6), writer.RunOnce()!.Value.Token);
@@ -296,23 +315,31 @@ public sealed class LogWriterTests
             }
         });
         log.Start();
-        Thread[] producers = [.. Enumerable.Range(0, threads).Select(_ => new Thread(() =>
-        {
-            for (int i = 0; i < each; i++)
-            {
-                lock (order)
+        Thread[] producers =
+        [
+            .. Enumerable
+                .Range(0, threads)
+                .Select(_ => new Thread(() =>
                 {
-                    writer.Enqueue(Request(next, LogDriver.Batch(next, 1)));
-                    next++;
-                }
-            }
-        }))];
+                    for (int i = 0; i < each; i++)
+                    {
+                        lock (order)
+                        {
+                            writer.Enqueue(Request(next, LogDriver.Batch(next, 1)));
+                            next++;
+                        }
+                    }
+                })),
+        ];
         Array.ForEach(producers, thread => thread.Start());
         Array.ForEach(producers, thread => thread.Join());
 
         Assert.True(log.Join(TimeSpan.FromSeconds(60)));
         Assert.Equal(threads * each, reported);
         driver.Restart();
-        Assert.Equal(Enumerable.Range(1, threads * each).Select(index => (long)index), driver.Recovered.Batches.Select(batch => batch.FirstIndex));
+        Assert.Equal(
+            Enumerable.Range(1, threads * each).Select(index => (long)index),
+            driver.Recovered.Batches.Select(batch => batch.FirstIndex)
+        );
     }
 }

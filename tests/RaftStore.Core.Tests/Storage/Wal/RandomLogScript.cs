@@ -5,8 +5,10 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>A random workload on a log, and the model of its contents after a crash at any moment: every state since the last acknowledged one, record by
-/// record, and nothing else.</summary>
+/// <summary>
+/// A random workload on a log, and the model of its contents after a crash at any moment: every state since the last
+/// acknowledged one, record by record, and nothing else.
+/// </summary>
 internal sealed class RandomLogScript(int seed)
 {
     private readonly Random _random = new(seed);
@@ -17,7 +19,8 @@ internal sealed class RandomLogScript(int seed)
     private EntryId _last;
     private EntryId _snapshot;
 
-    // The highest index ever recorded as committed. Entries lost in a crash come back from other nodes, and are never truncated either.
+    // The highest index ever recorded as committed. Entries lost in a crash come back from other nodes, and are never
+    // truncated either.
     private long _commitIndex;
     private long _token;
 
@@ -57,14 +60,20 @@ internal sealed class RandomLogScript(int seed)
         }
     }
 
-    /// <summary>Fails unless the recovered log is in one of the allowed states, and continues from that state.</summary>
+    /// <summary>
+    /// Fails unless the recovered log is in one of the allowed states, and continues from that state.
+    /// </summary>
     public void AcceptRecovered(RecoveredLog recovered, string context)
     {
-        Assert.True(_hardStates.Contains(recovered.HardState), $"{context}: hard state {recovered.HardState} is none of {string.Join(", ", _hardStates)}");
+        Assert.True(
+            _hardStates.Contains(recovered.HardState),
+            $"{context}: hard state {recovered.HardState} is none of {string.Join(", ", _hardStates)}"
+        );
         string found = Describe(recovered.Batches);
         Assert.True(
             _logStates.Contains(found),
-            $"{context}: after snapshot {_snapshot} the log holds\n  {found}\nwhich is none of\n  {string.Join("\n  ", _logStates)}");
+            $"{context}: after snapshot {_snapshot} the log holds\n  {found}\nwhich is none of\n  {string.Join("\n  ", _logStates)}"
+        );
         _hardState = recovered.HardState;
         _batches.Clear();
         _batches.AddRange(recovered.Batches);
@@ -72,13 +81,22 @@ internal sealed class RandomLogScript(int seed)
         Acknowledge();
     }
 
-    private static string Describe(IEnumerable<EntryBatch> batches) => string.Join(' ', batches.Select(batch => $"{batch}#{batch.Crc:x8}"));
+    private static string Describe(IEnumerable<EntryBatch> batches) =>
+        string.Join(' ', batches.Select(batch => $"{batch}#{batch.Crc:x8}"));
 
     private void RaiseTerm(WriteAheadLog log)
     {
         _hardState = new HardState(_hardState.Term + 1, new NodeId((uint)_random.Next(4)));
         _hardStates.Add(_hardState);
-        Write(log, new PersistRequest { Token = NextToken(), HardState = _hardState, CommitIndex = _commitIndex });
+        Write(
+            log,
+            new PersistRequest
+            {
+                Token = NextToken(),
+                HardState = _hardState,
+                CommitIndex = _commitIndex,
+            }
+        );
     }
 
     private void Append(WriteAheadLog log)
@@ -91,14 +109,33 @@ internal sealed class RandomLogScript(int seed)
         List<EntryBatch> batches = [];
         for (int i = _random.Next(3); i >= 0; i--)
         {
-            int bytes = _random.Next(8) switch { 0 => _random.Next(70_000), 1 => 20_000, _ => _random.Next(2_000) };
-            EntryBatch batch = LogDriver.Batch(_last.Index + 1, _hardState.Term, 1 + _random.Next(3), bytes / 2, (byte)_random.Next(3));
+            int bytes = _random.Next(8) switch
+            {
+                0 => _random.Next(70_000),
+                1 => 20_000,
+                _ => _random.Next(2_000),
+            };
+            EntryBatch batch = LogDriver.Batch(
+                _last.Index + 1,
+                _hardState.Term,
+                1 + _random.Next(3),
+                bytes / 2,
+                (byte)_random.Next(3)
+            );
             batches.Add(batch);
             Add(batch);
         }
 
         CommitSome();
-        Write(log, new PersistRequest { Token = NextToken(), CommitIndex = _commitIndex, Batches = batches });
+        Write(
+            log,
+            new PersistRequest
+            {
+                Token = NextToken(),
+                CommitIndex = _commitIndex,
+                Batches = batches,
+            }
+        );
     }
 
     // This is how a follower learns it: the leader may already have committed the entries it has just sent.
@@ -128,7 +165,17 @@ internal sealed class RandomLogScript(int seed)
         EntryBatch batch = LogDriver.Batch(from, _hardState.Term, 2, 100);
         Add(batch);
         CommitSome();
-        Write(log, new PersistRequest { Token = NextToken(), HardState = _hardState, TruncateFrom = from, CommitIndex = _commitIndex, Batches = [batch] });
+        Write(
+            log,
+            new PersistRequest
+            {
+                Token = NextToken(),
+                HardState = _hardState,
+                TruncateFrom = from,
+                CommitIndex = _commitIndex,
+                Batches = [batch],
+            }
+        );
     }
 
     private void Purge(WriteAheadLog log)
@@ -162,7 +209,16 @@ internal sealed class RandomLogScript(int seed)
         Acknowledge();
         EntryBatch batch = LogDriver.Batch(_last.Index + 1, _hardState.Term);
         Add(batch);
-        Write(log, new PersistRequest { Token = NextToken(), ResetTo = _snapshot, CommitIndex = _snapshot.Index, Batches = [batch] });
+        Write(
+            log,
+            new PersistRequest
+            {
+                Token = NextToken(),
+                ResetTo = _snapshot,
+                CommitIndex = _snapshot.Index,
+                Batches = [batch],
+            }
+        );
     }
 
     private void Write(WriteAheadLog log, PersistRequest request)

@@ -33,8 +33,10 @@ public sealed class WriteAheadLogTests
         driver.Restart();
 
         Assert.Equal(Term1, driver.Recovered.HardState);
-        Assert.Equal(batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)),
-            driver.Recovered.Batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)));
+        Assert.Equal(
+            batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)),
+            driver.Recovered.Batches.Select(batch => Convert.ToHexString(batch.Bytes.Span))
+        );
         Assert.Equal(3, driver.Recovered.CommitIndex);
     }
 
@@ -75,7 +77,12 @@ public sealed class WriteAheadLogTests
     {
         LogDriver driver = new LogDriver().Start();
         driver.Write(Term1, batches: [LogDriver.Batch(1, 1, 5)]);
-        driver.Write(new HardState(3, default), resetTo: new EntryId(100, 3), commit: 100, batches: [LogDriver.Batch(101, 3)]);
+        driver.Write(
+            new HardState(3, default),
+            resetTo: new EntryId(100, 3),
+            commit: 100,
+            batches: [LogDriver.Batch(101, 3)]
+        );
         driver.Restart(new EntryId(100, 3));
 
         Assert.Equal(new EntryId(100, 3), driver.Recovered.Base);
@@ -83,7 +90,8 @@ public sealed class WriteAheadLogTests
         Assert.Equal(100, driver.Recovered.CommitIndex);
     }
 
-    // Regression: a start kept the snapshot's state and every later batch in memory, so a node that had filled two thirds of its memory could not restart.
+    // Regression: a start kept the snapshot's state and every later batch in memory, so a node that had filled two
+    // thirds of its memory could not restart.
     [Fact]
     public void Open_CommittedEntries_AreDeliveredWhileReading()
     {
@@ -98,8 +106,17 @@ public sealed class WriteAheadLogTests
         List<long> committed = [];
         List<(int Segment, long Committed)> begun = [];
         using WriteAheadLog log = WriteAheadLog.Open(
-            driver.Disk, LogDriver.Directory, LogDriver.Cluster, LogDriver.Small, EntryId.Zero, out RecoveredLog rest,
-                new ReplaySink(batch => committed.Add(batch.FirstIndex), (segment, _) => begun.Add((segment, committed.Count))));
+            driver.Disk,
+            LogDriver.Directory,
+            LogDriver.Cluster,
+            LogDriver.Small,
+            EntryId.Zero,
+            out RecoveredLog rest,
+            new ReplaySink(
+                batch => committed.Add(batch.FirstIndex),
+                (segment, _) => begun.Add((segment, committed.Count))
+            )
+        );
 
         Assert.Equal(Enumerable.Range(1, 298).Select(index => (long)index), committed);
         Assert.Equal("[299..299]/1 [300..300]/1", LogDriver.Describe(rest.Batches));
@@ -107,7 +124,9 @@ public sealed class WriteAheadLogTests
 
         // Before each segment, nearly all earlier entries had been delivered.
         Assert.True(begun.Count >= 5);
-        Assert.All(begun, segment => Assert.InRange(segment.Committed, (segment.Segment - 1) * 55, (segment.Segment - 1) * 62));
+        Assert.All(begun, segment =>
+            Assert.InRange(segment.Committed, (segment.Segment - 1) * 55, (segment.Segment - 1) * 62)
+        );
     }
 
     [Fact]
@@ -119,9 +138,17 @@ public sealed class WriteAheadLogTests
         driver.Write(new HardState(2, default), truncateFrom: 2, commit: 2, batches: [LogDriver.Batch(2, 2)]);
         driver.Log!.Dispose();
 
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
-            () => WriteAheadLog.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster, LogDriver.Small, EntryId.Zero, out _,
-                new ReplaySink(_ => { }, (_, _) => { })));
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() =>
+            WriteAheadLog.Open(
+                driver.Disk,
+                LogDriver.Directory,
+                LogDriver.Cluster,
+                LogDriver.Small,
+                EntryId.Zero,
+                out _,
+                new ReplaySink(_ => { }, (_, _) => { })
+            )
+        );
 
         Assert.Contains("was committed", refusal.Message);
     }
@@ -148,7 +175,10 @@ public sealed class WriteAheadLogTests
 
         Assert.InRange(driver.Disk.Paths.Count(path => path.EndsWith(".wal")), 2, 6);
         driver.Restart(new EntryId(190, 1));
-        Assert.Equal(Enumerable.Range(191, 10).Select(index => (long)index), driver.Recovered.Batches.Select(batch => batch.FirstIndex));
+        Assert.Equal(
+            Enumerable.Range(191, 10).Select(index => (long)index),
+            driver.Recovered.Batches.Select(batch => batch.FirstIndex)
+        );
         Assert.InRange(driver.Log!.LengthBytes, 10 * 3000, 12 * 3200);
     }
 
@@ -160,6 +190,9 @@ public sealed class WriteAheadLogTests
         driver.Restart();
 
         Assert.Equal("[1..1]/1 [2..2]/1 [3..3]/1", driver.RecoveredBatches);
-        Assert.Equal(3 << 20, driver.Recovered.Batches[1].LengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes);
+        Assert.Equal(
+            3 << 20,
+            driver.Recovered.Batches[1].LengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes
+        );
     }
 }

@@ -12,9 +12,17 @@ public sealed class QuotaModelTests
     [InlineData("let a refused write through", CallOutcome.NotApplied, 100, 100)]
     [InlineData(null, CallOutcome.Done, 100, 100)]
     [InlineData(null, CallOutcome.Unknown, 100, 100)]
-    public void Check_WriteThatAReadSaw_IsJudged(string? violation, CallOutcome outcome, int? reportedBytes, int listedBytes)
+    public void Check_WriteThatAReadSaw_IsJudged(
+        string? violation,
+        CallOutcome outcome,
+        int? reportedBytes,
+        int listedBytes
+    )
     {
-        CoordinationCall read = new(CallKind.Read, CallOutcome.Done, "n1", 2, 3) { Quota = new QuotaUsageObservation(reportedBytes, listedBytes, [7]) };
+        CoordinationCall read = new(CallKind.Read, CallOutcome.Done, "n1", 2, 3)
+        {
+            Quota = new QuotaUsageObservation(reportedBytes, listedBytes, [7]),
+        };
         CoordinationCall write = new(CallKind.Write, outcome, "n2", 1, 4) { Sequence = 7 };
         CoordinationCall unseen = new(CallKind.Write, CallOutcome.Gone, "n3", 0, 1) { Sequence = 8 };
 

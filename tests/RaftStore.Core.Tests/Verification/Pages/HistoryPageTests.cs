@@ -13,8 +13,12 @@ public sealed class HistoryPageTests
 
     private static readonly Operation[] Stale =
     [
-        Put(1, "k", "a", 0, 1_000), Put(1, "k", "b", 2_000, 3_000), Get(2, "k", "a", 9_000_000, 9_000_800), Put(1, "k", "c", 9_001_000, 9_002_000),
-            PutUnknown(3, "k", "d", 2_500), Get(2, "other", null, 10, 20),
+        Put(1, "k", "a", 0, 1_000),
+        Put(1, "k", "b", 2_000, 3_000),
+        Get(2, "k", "a", 9_000_000, 9_000_800),
+        Put(1, "k", "c", 9_001_000, 9_002_000),
+        PutUnknown(3, "k", "d", 2_500),
+        Get(2, "other", null, 10, 20),
     ];
 
     [Fact]
@@ -42,9 +46,18 @@ public sealed class HistoryPageTests
     [Fact]
     public void Page_SearchGivenUp_NamesKey()
     {
-        Operation[] history = [.. Enumerable.Range(0, 10).Select(i => Put(i, Rude, $"v{i}", 0, 100)), Get(1, Rude, "v3", 101, 102),
-            Get(1, Rude, "v4", 103, 104)];
-        string page = HistoryPage.Write("A try", LinearizabilityChecker.Check(history, new CheckOptions { MaxSteps = 5 }), history, 0);
+        Operation[] history =
+        [
+            .. Enumerable.Range(0, 10).Select(i => Put(i, Rude, $"v{i}", 0, 100)),
+            Get(1, Rude, "v3", 101, 102),
+            Get(1, Rude, "v4", 103, 104),
+        ];
+        string page = HistoryPage.Write(
+            "A try",
+            LinearizabilityChecker.Check(history, new CheckOptions { MaxSteps = 5 }),
+            history,
+            0
+        );
         Assert.Contains("<span>not decided</span>", page);
         Assert.Contains("Gave up on &lt;script&gt;", page);
     }
@@ -52,7 +65,12 @@ public sealed class HistoryPageTests
     [Fact]
     public void Page_AnyText_IsEscapedWithoutExternalResources()
     {
-        Operation[] history = [Put(1, Rude, Rude + "1", 0, 1), Put(1, Rude, Rude + "2", 2, 3), Get(2, Rude, Rude + "1", 4, 5)];
+        Operation[] history =
+        [
+            Put(1, Rude, Rude + "1", 0, 1),
+            Put(1, Rude, Rude + "2", 2, 3),
+            Get(2, Rude, Rude + "1", 4, 5),
+        ];
         string page = HistoryPage.Write(Rude, Check(history), history, 0);
         Assert.DoesNotContain("<script", page, StringComparison.OrdinalIgnoreCase);
         Assert.DoesNotContain("\u0001", page);
@@ -82,9 +100,14 @@ public sealed class HistoryPageTests
     [Fact]
     public void Page_LargeHistory_ShowsOnlyViolationAndNeighbours()
     {
-        List<Operation> history = SimulatedStore.Draw(new SimulatedLoad(16, 2, 20_000, 91, TellsRevisions: true), new Random(3));
+        List<Operation> history = SimulatedStore.Draw(
+            new SimulatedLoad(16, 2, 20_000, 91, TellsRevisions: true),
+            new Random(3)
+        );
         int index = history.FindIndex(15_000, operation => operation is { Kind: OperationKind.Get, Value: not null });
-        Operation old = history.First(operation => operation.Kind == OperationKind.Get && operation.Value is not null && operation.Key == history[index].Key);
+        Operation old = history.First(operation =>
+            operation.Kind == OperationKind.Get && operation.Value is not null && operation.Key == history[index].Key
+        );
         history[index] = history[index] with { Value = old.Value, ModRevision = old.ModRevision };
         string page = HistoryPage.Write("A try", LinearizabilityChecker.Check(history), history, 0);
         Assert.InRange(Regex.Count(page, "class=\"bar "), 2, 410);

@@ -2,26 +2,47 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Tests.Support;
 
-/// <summary>Implements the definition by brute force: every order, every outcome of unknown writes, and every possible revision of them, against a small
-/// store that keeps its whole past. Suitable for a handful of operations.</summary>
+/// <summary>
+/// Implements the definition by brute force: every order, every outcome of unknown writes, and every possible revision
+/// of them, against a small store that keeps its whole past. Suitable for a handful of operations.
+/// </summary>
 internal sealed class NaiveChecker
 {
     private readonly List<Operation> _operations;
     private readonly long[] _mentioned;
     private readonly bool[] _placed;
-    private readonly List<(long Revision, Dictionary<string, (string Value, long Revision)> Content)> _past = [(0, new(StringComparer.Ordinal))];
+    private readonly List<(long Revision, Dictionary<string, (string Value, long Revision)> Content)> _past =
+    [
+        (0, new(StringComparer.Ordinal)),
+    ];
     private long _revision;
 
     private NaiveChecker(IEnumerable<Operation> history)
     {
-        _operations = [.. history.Where(operation => operation.Outcome == OperationOutcome.Ok
-            || (operation.Outcome == OperationOutcome.Unknown && operation.IsWrite))];
+        _operations =
+        [
+            .. history.Where(operation =>
+                operation.Outcome == OperationOutcome.Ok
+                || (operation.Outcome == OperationOutcome.Unknown && operation.IsWrite)
+            ),
+        ];
         _placed = new bool[_operations.Count];
-        _mentioned = [.. _operations
-            .SelectMany(operation => operation.Items.Select(item => item.ModRevision)
-                .Concat([operation.Revision, operation.ModRevision, operation.AtRevision, operation.Condition.Revision]))
-            .Where(revision => revision > 0)
-            .Distinct()];
+        _mentioned =
+        [
+            .. _operations
+                .SelectMany(operation =>
+                    operation
+                        .Items.Select(item => item.ModRevision)
+                        .Concat([
+                            operation.Revision,
+                            operation.ModRevision,
+                            operation.AtRevision,
+                            operation.Condition.Revision,
+                        ])
+                )
+                .Where(revision => revision > 0)
+                .Distinct(),
+        ];
     }
 
     private Dictionary<string, (string Value, long Revision)> Content => _past[^1].Content;
@@ -77,8 +98,12 @@ internal sealed class NaiveChecker
         bool isEffective = operation.IsWrite && (operation.Changed || operation.Outcome == OperationOutcome.Unknown);
         return !isEffective || operation.Revision >= 0
             ? [operation.Revision]
-            : [_revision + 1, .. _mentioned.Where(revision => revision > _revision),
-                .. _mentioned.Where(revision => revision > _revision).Select(revision => revision + 1)];
+            :
+            [
+                _revision + 1,
+                .. _mentioned.Where(revision => revision > _revision),
+                .. _mentioned.Where(revision => revision > _revision).Select(revision => revision + 1),
+            ];
     }
 
     private bool TryApply(Operation operation, long made)
@@ -100,28 +125,41 @@ internal sealed class NaiveChecker
         }
 
         _revision = Math.Max(_revision, Math.Max(operation.Revision, operation.AtRevision));
-        Dictionary<string, (string Value, long Revision)> content = operation.AtRevision >= 0
-            ? _past.Last(past => past.Revision <= operation.AtRevision).Content : Content;
+        Dictionary<string, (string Value, long Revision)> content =
+            operation.AtRevision >= 0 ? _past.Last(past => past.Revision <= operation.AtRevision).Content : Content;
         return operation.Kind switch
         {
             OperationKind.Get => Agrees(content, operation.Key, operation.Value, operation.ModRevision),
-            OperationKind.Range => content.Keys.Where(operation.Covers).All(key => operation.Items.Any(item => item.Key == key))
-                && operation.Items.All(item => operation.Covers(item.Key) && Agrees(content, item.Key, item.Value, item.ModRevision)),
+            OperationKind.Range => content
+                .Keys.Where(operation.Covers)
+                .All(key => operation.Items.Any(item => item.Key == key))
+                && operation.Items.All(item =>
+                    operation.Covers(item.Key) && Agrees(content, item.Key, item.Value, item.ModRevision)
+                ),
             OperationKind.DeleteRange => !content.Keys.Any(operation.Covers),
             _ => Refuses(content, operation),
         };
     }
 
-    private static bool Agrees(Dictionary<string, (string Value, long Revision)> content, string key, string? value, long revision) =>
-        content.TryGetValue(key, out (string Value, long Revision) held) ? held.Value == value && (revision < 0 || held.Revision == revision) : value is null;
+    private static bool Agrees(
+        Dictionary<string, (string Value, long Revision)> content,
+        string key,
+        string? value,
+        long revision
+    ) =>
+        content.TryGetValue(key, out (string Value, long Revision) held)
+            ? held.Value == value && (revision < 0 || held.Revision == revision)
+            : value is null;
 
-    private static bool Holds(Dictionary<string, (string Value, long Revision)> content, Operation operation) => operation.Condition switch
-    {
-        { IsAbsent: true } => !content.ContainsKey(operation.Key),
-        { IsExists: true } => content.ContainsKey(operation.Key),
-        { IsRevision: true } condition => content.TryGetValue(operation.Key, out (string Value, long Revision) held) && held.Revision == condition.Revision,
-        _ => true,
-    };
+    private static bool Holds(Dictionary<string, (string Value, long Revision)> content, Operation operation) =>
+        operation.Condition switch
+        {
+            { IsAbsent: true } => !content.ContainsKey(operation.Key),
+            { IsExists: true } => content.ContainsKey(operation.Key),
+            { IsRevision: true } condition => content.TryGetValue(operation.Key, out (string Value, long Revision) held)
+                && held.Revision == condition.Revision,
+            _ => true,
+        };
 
     private static bool Refuses(Dictionary<string, (string Value, long Revision)> content, Operation operation)
     {
@@ -134,7 +172,9 @@ internal sealed class NaiveChecker
     private bool TryWrite(Operation operation, long made)
     {
         Dictionary<string, (string Value, long Revision)> next = new(Content, StringComparer.Ordinal);
-        bool deletesSomething = operation.Kind == OperationKind.Put || (operation.Kind == OperationKind.Delete ? next.ContainsKey(operation.Key) : true);
+        bool deletesSomething =
+            operation.Kind == OperationKind.Put
+            || (operation.Kind == OperationKind.Delete ? next.ContainsKey(operation.Key) : true);
         if (!Holds(Content, operation) || !deletesSomething)
         {
             // For an unknown one this equals never.

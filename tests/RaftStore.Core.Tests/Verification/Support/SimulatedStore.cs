@@ -8,8 +8,17 @@ namespace RaftStore.Verification.Tests.Support;
 /// <param name="Operations">The number of operations.</param>
 /// <param name="UnknownShare">How many writes in a thousand lose their response.</param>
 /// <param name="TellsRevisions">Whether responses contain revisions.</param>
-/// <param name="RevisionStep">The distance between revisions; above 1 there is room for the revisions of unknown writes anywhere.</param>
-internal sealed record SimulatedLoad(int Clients, int Keys, int Operations, int UnknownShare, bool TellsRevisions, int RevisionStep = 1)
+/// <param name="RevisionStep">
+/// The distance between revisions; above 1 there is room for the revisions of unknown writes anywhere.
+/// </param>
+internal sealed record SimulatedLoad(
+    int Clients,
+    int Keys,
+    int Operations,
+    int UnknownShare,
+    bool TellsRevisions,
+    int RevisionStep = 1
+)
 {
     /// <summary>Whether to include ranges and reads of the past.</summary>
     public bool HasRanges { get; init; }
@@ -18,8 +27,10 @@ internal sealed record SimulatedLoad(int Clients, int Keys, int Operations, int 
     public int MaxLatency { get; init; } = 1000;
 }
 
-/// <summary>A correct store with real concurrency. Requests overlap, and each takes effect at a random moment between its start and its end. Requests with an
-/// unknown outcome take effect at some later moment, or never.</summary>
+/// <summary>
+/// A correct store with real concurrency. Requests overlap, and each takes effect at a random moment between its start
+/// and its end. Requests with an unknown outcome take effect at some later moment, or never.
+/// </summary>
 internal sealed class SimulatedStore(SimulatedLoad load, Random random)
 {
     private readonly SortedDictionary<string, (string Value, long Revision)> _content = new(StringComparer.Ordinal);
@@ -73,7 +84,9 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
 
         At(toResponse, () =>
         {
-            _history.Add(isUnknown ? request with { Outcome = OperationOutcome.Unknown } : response! with { CompletedAt = _now });
+            _history.Add(
+                isUnknown ? request with { Outcome = OperationOutcome.Unknown } : response! with { CompletedAt = _now }
+            );
             At(1 + random.Next(3), () => Send(client));
         });
     }
@@ -81,14 +94,24 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
     private Operation DrawRequest(int client)
     {
         string key = $"k{random.Next(load.Keys):00}";
-        Operation blank = new() { Client = client, Kind = OperationKind.Get, Key = key, InvokedAt = _now, Outcome = OperationOutcome.Ok };
+        Operation blank = new()
+        {
+            Client = client,
+            Kind = OperationKind.Get,
+            Key = key,
+            InvokedAt = _now,
+            Outcome = OperationOutcome.Ok,
+        };
         Operation put = blank with { Kind = OperationKind.Put, Value = $"v{_sent}" };
         return random.Next(load.HasRanges ? 24 : 20) switch
         {
             < 7 => put,
             7 => put with { Condition = Precondition.IfAbsent },
             8 => put with { Condition = Precondition.IfExists },
-            < 11 when load.TellsRevisions => put with { Condition = Precondition.IfRevision(_lastRevisionOfKey.GetValueOrDefault(key)) },
+            < 11 when load.TellsRevisions => put with
+            {
+                Condition = Precondition.IfRevision(_lastRevisionOfKey.GetValueOrDefault(key)),
+            },
             11 => blank with { Kind = OperationKind.Delete },
             20 => blank with { Kind = OperationKind.DeleteRange, Key = "k00", End = random.Next(2) == 0 ? null : key },
             21 => blank with { Kind = OperationKind.Range, AtRevision = random.NextInt64(_revision + 1) },
@@ -103,19 +126,36 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
         if (!request.IsWrite)
         {
             request = Told(request, _revision);
-            return request.Kind == OperationKind.Range ? ApplyRange(request)
-                : request with { Value = exists ? held.Value : null, ModRevision = !exists ? 0 : load.TellsRevisions ? held.Revision : -1 };
+            return request.Kind == OperationKind.Range
+                ? ApplyRange(request)
+                : request with
+                {
+                    Value = exists ? held.Value : null,
+                    ModRevision =
+                        !exists ? 0
+                        : load.TellsRevisions ? held.Revision
+                        : -1,
+                };
         }
 
         bool holds = request.Condition switch
-        { { IsAbsent: true } => !exists, { IsExists: true } => exists, { IsRevision: true } condition => exists
-            && held.Revision == condition.Revision,
-            _ => true
+        {
+            { IsAbsent: true } => !exists,
+            { IsExists: true } => exists,
+            { IsRevision: true } condition => exists && held.Revision == condition.Revision,
+            _ => true,
         };
         string[] deleted = request.Kind == OperationKind.Put ? [] : [.. _content.Keys.Where(request.Covers)];
         if (!holds || (request.Kind != OperationKind.Put && deleted.Length == 0))
         {
-            return Told(request, _revision) with { ModRevision = holds ? -1 : !exists ? 0 : load.TellsRevisions ? held.Revision : -1 };
+            return Told(request, _revision) with
+            {
+                ModRevision =
+                    holds ? -1
+                    : !exists ? 0
+                    : load.TellsRevisions ? held.Revision
+                    : -1,
+            };
         }
 
         _revision += load.RevisionStep;
@@ -130,11 +170,18 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
     }
 
     /// <summary>The store keeps no past: it serves every request from its current state.</summary>
-    private Operation ApplyRange(Operation request) => request with
-    {
-        AtRevision = request.AtRevision >= 0 ? _revision : -1,
-        Items = [.. _content.Where(pair => request.Covers(pair.Key)).Select(pair => new RangeReadItem(pair.Key, pair.Value.Value, pair.Value.Revision))],
-    };
+    private Operation ApplyRange(Operation request) =>
+        request with
+        {
+            AtRevision = request.AtRevision >= 0 ? _revision : -1,
+            Items =
+            [
+                .. _content
+                    .Where(pair => request.Covers(pair.Key))
+                    .Select(pair => new RangeReadItem(pair.Key, pair.Value.Value, pair.Value.Revision)),
+            ],
+        };
 
-    private Operation Told(Operation request, long revision) => load.TellsRevisions ? request with { Revision = revision } : request;
+    private Operation Told(Operation request, long revision) =>
+        load.TellsRevisions ? request with { Revision = revision } : request;
 }

@@ -1,4 +1,5 @@
-// A user's program: PackageTests builds it outside the checkout. Two hosts share a cluster, and use each package that supports native compilation.
+// A user's program: PackageTests builds it outside the checkout. Two hosts share a cluster, and use each package that
+// supports native compilation.
 using System.Text.Json.Serialization;
 using Medallion.Threading;
 using Microsoft.AspNetCore.DataProtection;
@@ -16,15 +17,23 @@ string connectionString = cluster.ConnectionString;
 string connectionString = args[0];
 #endif
 
-using IHost first = await StartAsync(), second = await StartAsync();
+using IHost first = await StartAsync(),
+    second = await StartAsync();
 IRaftStoreClient store = Get<IRaftStoreClient>(first);
 
-await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => store.UpdateAsync("visits", Json.Default.Int32, n => n + 1, ct)));
+await Task.WhenAll(
+    Enumerable.Range(0, 10).Select(_ => store.UpdateAsync("visits", Json.Default.Int32, n => n + 1, ct))
+);
 Check("updates", (await store.GetAsync("visits", Json.Default.Int32, ct))?.Value == 10);
 
 await using (var held = await store.Locks.AcquireAsync("job", ct))
 {
-    Check("fenced transaction", (await store.Txn().Fenced(held).IfAbsent("done").Put("done", "1", TimeSpan.FromHours(1)).CommitAsync(ct)).Succeeded);
+    Check(
+        "fenced transaction",
+        (
+            await store.Txn().Fenced(held).IfAbsent("done").Put("done", "1", TimeSpan.FromHours(1)).CommitAsync(ct)
+        ).Succeeded
+    );
 }
 
 var reloaded = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -35,14 +44,20 @@ Check("configuration", Get<IConfiguration>(second)["Color"] == "green");
 
 await using (await Get<IDistributedLockProvider>(first).AcquireLockAsync("invoices", cancellationToken: ct))
 {
-    Check("DistributedLock", await Get<IDistributedLockProvider>(second).TryAcquireLockAsync("invoices", cancellationToken: ct) is null);
+    Check(
+        "DistributedLock",
+        await Get<IDistributedLockProvider>(second).TryAcquireLockAsync("invoices", cancellationToken: ct) is null
+    );
 }
 
 string secret = Get<IDataProtectionProvider>(first).CreateProtector("cookies").Protect("hello");
 Check("key ring", Get<IDataProtectionProvider>(second).CreateProtector("cookies").Unprotect(secret) == "hello");
 Check("keys in the store", (await store.ListAsync("keys/", ct)).Entries.Count > 0);
 
-Check("health", (await Get<HealthCheckService>(first).CheckHealthAsync(ct)).Entries["raftstore"].Status != HealthStatus.Unhealthy);
+Check(
+    "health",
+    (await Get<HealthCheckService>(first).CheckHealthAsync(ct)).Entries["raftstore"].Status != HealthStatus.Unhealthy
+);
 await Billing.Started.Task.WaitAsync(ct);
 
 await Task.WhenAll(first.StopAsync(ct), second.StopAsync(ct));
@@ -64,7 +79,8 @@ async Task<IHost> StartAsync()
 static T Get<T>(IHost host)
     where T : notnull => host.Services.GetRequiredService<T>();
 
-static void Check(string what, bool works) => Console.WriteLine(works ? $"{what}: ok" : throw new InvalidOperationException($"{what}: wrong result"));
+static void Check(string what, bool works) =>
+    Console.WriteLine(works ? $"{what}: ok" : throw new InvalidOperationException($"{what}: wrong result"));
 
 internal sealed class Billing : BackgroundService
 {

@@ -54,7 +54,9 @@ public abstract class GrainStorageContract : ProviderTests
             Assert.Equal((etag, "coffee"), (other.ETag, other.State![0]));
         }
 
-        await Assert.ThrowsAsync<InconsistentStateException>(() => storage.WriteStateAsync("absent", Alice, new GrainState<int>(1, "foreign")));
+        await Assert.ThrowsAsync<InconsistentStateException>(() =>
+            storage.WriteStateAsync("absent", Alice, new GrainState<int>(1, "foreign"))
+        );
         Assert.Equivalent(current, await ReadAsync(storage), strict: true);
     }
 
@@ -63,7 +65,9 @@ public abstract class GrainStorageContract : ProviderTests
     {
         IGrainStorage storage = await OpenAsync();
 
-        Exception?[] failures = await Concurrently.RunAsync(8, i => Record.ExceptionAsync(() => WriteAsync(storage, $"{i}")).AsTask());
+        Exception?[] failures = await Concurrently.RunAsync(8, i =>
+            Record.ExceptionAsync(() => WriteAsync(storage, $"{i}")).AsTask()
+        );
 
         Assert.Equal(7, failures.OfType<InconsistentStateException>().Count());
         Assert.Equal([$"{Array.IndexOf(failures, null)}"], (await ReadAsync(storage)).State!);
@@ -90,16 +94,32 @@ public abstract class GrainStorageContract : ProviderTests
     public async Task States_AwkwardGrainIds_StayApart()
     {
         IGrainStorage storage = await OpenAsync();
-        string[] keys = ["a", "A", "a/b", "a%2Fb", "..", "a?b#c d+", "иван\0", new string('/', 512), new string('ü', 70_000), new string('ü', 70_001)];
+        string[] keys =
+        [
+            "a",
+            "A",
+            "a/b",
+            "a%2Fb",
+            "..",
+            "a?b#c d+",
+            "иван\0",
+            new string('/', 512),
+            new string('ü', 70_000),
+            new string('ü', 70_001),
+        ];
         GrainId[] grains =
         [
-            .. keys.Select(key => GrainId.Create("user", key)), GrainId.Create("list`1[[int]]", "a"),
-            new GrainId(Alice.Type, new IdSpan([0xFF])), new GrainId(Alice.Type, new IdSpan([0xFE])),
+            .. keys.Select(key => GrainId.Create("user", key)),
+            GrainId.Create("list`1[[int]]", "a"),
+            new GrainId(Alice.Type, new IdSpan([0xFF])),
+            new GrainId(Alice.Type, new IdSpan([0xFE])),
         ];
 
         await Task.WhenAll(grains.Select((grain, i) => WriteAsync(storage, $"{i}", grain)));
 
-        await Assert.AllAsync(grains, async (grain, i) => Assert.Equal([$"{i}"], (await ReadAsync(storage, grain)).State!));
+        await Assert.AllAsync(grains, async (grain, i) =>
+            Assert.Equal([$"{i}"], (await ReadAsync(storage, grain)).State!)
+        );
     }
 
     [Fact]
@@ -148,7 +168,11 @@ public abstract class GrainStorageContract : ProviderTests
         Assert.Equal([large], (await ReadAsync(storage)).State!);
     }
 
-    protected static async Task<GrainState<List<string>>> ReadAsync(IGrainStorage storage, GrainId? grain = null, string name = "cart")
+    protected static async Task<GrainState<List<string>>> ReadAsync(
+        IGrainStorage storage,
+        GrainId? grain = null,
+        string name = "cart"
+    )
     {
         GrainState<List<string>> state = new();
         await storage.ReadStateAsync(name, grain ?? Alice, state);
@@ -156,7 +180,11 @@ public abstract class GrainStorageContract : ProviderTests
     }
 
     /// <summary>Writes a first state.</summary>
-    protected static async Task<GrainState<List<string>>> WriteAsync(IGrainStorage storage, string item, GrainId? grain = null)
+    protected static async Task<GrainState<List<string>>> WriteAsync(
+        IGrainStorage storage,
+        string item,
+        GrainId? grain = null
+    )
     {
         GrainState<List<string>> state = new([item]);
         await storage.WriteStateAsync("cart", grain ?? Alice, state);
@@ -166,8 +194,11 @@ public abstract class GrainStorageContract : ProviderTests
     /// <param name="serializer">Null for the silo's default.</param>
     protected abstract Task<Action<ISiloBuilder>> SiloAsync(IGrainStorageSerializer? serializer);
 
-    protected async Task<IGrainStorage> OpenAsync(string? serviceId = null, string clusterId = "blue", IGrainStorageSerializer? serializer = null) =>
-        await StartStorageAsync(Silo(await SiloAsync(serializer), serviceId, clusterId));
+    protected async Task<IGrainStorage> OpenAsync(
+        string? serviceId = null,
+        string clusterId = "blue",
+        IGrainStorageSerializer? serializer = null
+    ) => await StartStorageAsync(Silo(await SiloAsync(serializer), serviceId, clusterId));
 }
 
 /// <summary>Stores a string as UTF-8, and nothing else.</summary>

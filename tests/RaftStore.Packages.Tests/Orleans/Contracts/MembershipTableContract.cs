@@ -34,10 +34,15 @@ public abstract class MembershipTableContract : ProviderTests
         IMembershipTable table = await OpenAsync(suspected, Row(2));
         MembershipTableData before = await table.ReadAllAsync();
 
-        Assert.True(await table.UpdateRowAsync(Row(1, SiloStatus.ShuttingDown), ETag(before, 1), before.Version.Next()));
+        Assert.True(
+            await table.UpdateRowAsync(Row(1, SiloStatus.ShuttingDown), ETag(before, 1), before.Version.Next())
+        );
 
         MembershipTableData after = await table.ReadAllAsync();
-        Assert.Equal([Describe(Row(1, SiloStatus.ShuttingDown)), Describe(Row(2))], after.Members.Select(member => Describe(member.Item1)).Order());
+        Assert.Equal(
+            [Describe(Row(1, SiloStatus.ShuttingDown)), Describe(Row(2))],
+            after.Members.Select(member => Describe(member.Item1)).Order()
+        );
         Assert.Equal(before.Version.Version + 1, after.Version.Version);
     }
 
@@ -62,15 +67,27 @@ public abstract class MembershipTableContract : ProviderTests
     [Fact]
     public async Task Update_RaceOnDifferentRows_HasOneWinner()
     {
-        IMembershipTable[] tables = [await OpenAsync([.. Enumerable.Range(0, 8).Select(i => Row(i))]), await OpenAsync()];
+        IMembershipTable[] tables =
+        [
+            await OpenAsync([.. Enumerable.Range(0, 8).Select(i => Row(i))]),
+            await OpenAsync(),
+        ];
         MembershipTableData before = await tables[0].ReadAllAsync();
 
         bool[] won = await Task.WhenAll(
-            Enumerable.Range(0, 8).Select(i => tables[i % 2].UpdateRowAsync(Row(i, SiloStatus.Dead), ETag(before, i), before.Version.Next())));
+            Enumerable
+                .Range(0, 8)
+                .Select(i =>
+                    tables[i % 2].UpdateRowAsync(Row(i, SiloStatus.Dead), ETag(before, i), before.Version.Next())
+                )
+        );
 
         MembershipTableData after = await tables[1].ReadAllAsync();
         Assert.Single(won, true);
-        Assert.Equal(Address(Array.IndexOf(won, true)), Assert.Single(after.Members, member => member.Item1.Status == SiloStatus.Dead).Item1.SiloAddress);
+        Assert.Equal(
+            Address(Array.IndexOf(won, true)),
+            Assert.Single(after.Members, member => member.Item1.Status == SiloStatus.Dead).Item1.SiloAddress
+        );
         Assert.Equal(before.Version.Version + 1, after.Version.Version);
     }
 
@@ -98,7 +115,10 @@ public abstract class MembershipTableContract : ProviderTests
         IMembershipTable table = await OpenAsync(Row(1), Row(10));
         MembershipTableData all = await table.ReadAllAsync();
 
-        Assert.Equal(Describe(new MembershipTableData(all.TryGet(Address(1))!, all.Version)), Describe(await table.ReadRowAsync(Address(1))));
+        Assert.Equal(
+            Describe(new MembershipTableData(all.TryGet(Address(1))!, all.Version)),
+            Describe(await table.ReadRowAsync(Address(1)))
+        );
         Assert.Equal(Describe(new MembershipTableData(all.Version)), Describe(await table.ReadRowAsync(Address(2))));
     }
 
@@ -133,7 +153,11 @@ public abstract class MembershipTableContract : ProviderTests
     {
         IMembershipTable table = await OpenAsync(Row(1));
         IMembershipTable[] others =
-            [await CreateAsync(ServiceId, "blue2"), await CreateAsync(ServiceId, "blue/silos"), await CreateAsync(ServiceId + "2", "blue")];
+        [
+            await CreateAsync(ServiceId, "blue2"),
+            await CreateAsync(ServiceId, "blue/silos"),
+            await CreateAsync(ServiceId + "2", "blue"),
+        ];
         foreach (IMembershipTable other in others)
         {
             await InsertAsync(other, Row(1, SiloStatus.Joining));
@@ -143,7 +167,9 @@ public abstract class MembershipTableContract : ProviderTests
         await table.DeleteMembershipTableEntriesAsync("blue");
 
         Assert.Empty((await (await OpenAsync()).ReadAllAsync()).Members);
-        await Assert.AllAsync(others, async other => Assert.Equal(SiloStatus.Joining, Assert.Single((await other.ReadAllAsync()).Members).Item1.Status));
+        await Assert.AllAsync(others, async other =>
+            Assert.Equal(SiloStatus.Joining, Assert.Single((await other.ReadAllAsync()).Members).Item1.Status)
+        );
     }
 
     [Fact]
@@ -153,16 +179,25 @@ public abstract class MembershipTableContract : ProviderTests
         MembershipEntry[] dead = [.. Enumerable.Range(1, 4).Select(i => Row(i, SiloStatus.Dead))];
         dead[1].StartTime = cutoff;
         dead[2].AddSuspector(Address(9), cutoff);
-        IMembershipTable table = await OpenAsync([.. dead, Row(5), Row(6, SiloStatus.Joining), Row(7, SiloStatus.Stopping)]);
+        IMembershipTable table = await OpenAsync([
+            .. dead,
+            Row(5),
+            Row(6, SiloStatus.Joining),
+            Row(7, SiloStatus.Stopping),
+        ]);
         await table.UpdateIAmAliveAsync(Heartbeat(4, cutoff));
 
         await table.CleanupDefunctSiloEntriesAsync(new DateTimeOffset(cutoff).ToOffset(TimeSpan.FromHours(2)));
         Assert.Equal([2, 3, 4, 5, 6, 7], await GenerationsAsync());
 
-        await Task.WhenAll(table.CleanupDefunctSiloEntriesAsync(cutoff.AddTicks(1)), table.CleanupDefunctSiloEntriesAsync(cutoff.AddTicks(1)));
+        await Task.WhenAll(
+            table.CleanupDefunctSiloEntriesAsync(cutoff.AddTicks(1)),
+            table.CleanupDefunctSiloEntriesAsync(cutoff.AddTicks(1))
+        );
         Assert.Equal([5, 6, 7], await GenerationsAsync());
 
-        async Task<List<int>> GenerationsAsync() => [.. (await table.ReadAllAsync()).Members.Select(member => member.Item1.SiloAddress.Generation).Order()];
+        async Task<List<int>> GenerationsAsync() =>
+            [.. (await table.ReadAllAsync()).Members.Select(member => member.Item1.SiloAddress.Generation).Order()];
     }
 
     [Fact]
@@ -170,7 +205,13 @@ public abstract class MembershipTableContract : ProviderTests
     {
         MembershipEntry withoutGateway = Row(2);
         withoutGateway.ProxyPort = 0;
-        await OpenAsync(Row(1), withoutGateway, Row(3, SiloStatus.Joining), Row(4, SiloStatus.ShuttingDown), Row(5, SiloStatus.Dead));
+        await OpenAsync(
+            Row(1),
+            withoutGateway,
+            Row(3, SiloStatus.Joining),
+            Row(4, SiloStatus.ShuttingDown),
+            Row(5, SiloStatus.Dead)
+        );
         IGatewayListProvider gateways = Client(await ClientAsync()).GetRequiredService<IGatewayListProvider>();
 
         await gateways.InitializeGatewayListProviderAsync();
@@ -178,23 +219,26 @@ public abstract class MembershipTableContract : ProviderTests
         Assert.Equal([new Uri("gwy.tcp://10.0.0.1:30000/1")], await gateways.GetGatewaysAsync());
     }
 
-    protected static SiloAddress Address(int generation) => SiloAddress.New(IPAddress.Parse("10.0.0.1"), 11111, generation);
+    protected static SiloAddress Address(int generation) =>
+        SiloAddress.New(IPAddress.Parse("10.0.0.1"), 11111, generation);
 
-    protected static MembershipEntry Heartbeat(int generation, DateTime time) => new() { SiloAddress = Address(generation), IAmAliveTime = time };
+    protected static MembershipEntry Heartbeat(int generation, DateTime time) =>
+        new() { SiloAddress = Address(generation), IAmAliveTime = time };
 
-    protected static MembershipEntry Row(int generation, SiloStatus status = SiloStatus.Active) => new()
-    {
-        SiloAddress = Address(generation),
-        Status = status,
-        ProxyPort = 30000,
-        HostName = "host",
-        SiloName = "silo \"ü\"",
-        RoleName = "role",
-        UpdateZone = 3,
-        FaultZone = 4,
-        StartTime = Noon.AddMinutes(-1),
-        IAmAliveTime = Noon,
-    };
+    protected static MembershipEntry Row(int generation, SiloStatus status = SiloStatus.Active) =>
+        new()
+        {
+            SiloAddress = Address(generation),
+            Status = status,
+            ProxyPort = 30000,
+            HostName = "host",
+            SiloName = "silo \"ü\"",
+            RoleName = "role",
+            UpdateZone = 3,
+            FaultZone = 4,
+            StartTime = Noon.AddMinutes(-1),
+            IAmAliveTime = Noon,
+        };
 
     protected static async Task InsertAsync(IMembershipTable table, MembershipEntry silo) =>
         Assert.True(await table.InsertRowAsync(silo, (await table.ReadRowAsync(silo.SiloAddress)).Version.Next()));

@@ -28,7 +28,9 @@ public abstract class ReminderTableContract : ProviderTests
     {
         IReminderTable table = await OpenAsync();
 
-        ReminderEntry[] written = await Task.WhenAll(Enumerable.Range(1, 8).Select(i => UpsertAsync(table, Alice, "wake", TimeSpan.FromHours(i))));
+        ReminderEntry[] written = await Task.WhenAll(
+            Enumerable.Range(1, 8).Select(i => UpsertAsync(table, Alice, "wake", TimeSpan.FromHours(i)))
+        );
 
         Assert.Distinct(written.Select(reminder => reminder.ETag));
         Assert.Contains(Describe(Assert.Single((await table.ReadRows(0, 0)).Reminders)), written.Select(Describe));
@@ -41,13 +43,19 @@ public abstract class ReminderTableContract : ProviderTests
         ReminderEntry stale = await UpsertAsync(table, Alice, "wake");
         ReminderEntry current = await UpsertAsync(table, Alice, "wake");
 
-        await Assert.AllAsync([stale.ETag!, "foreign", "0", ""], async etag => Assert.False(await table.RemoveRow(Alice, "wake", etag)));
+        await Assert.AllAsync([stale.ETag!, "foreign", "0", ""], async etag =>
+            Assert.False(await table.RemoveRow(Alice, "wake", etag))
+        );
         Assert.True(await table.RemoveRow(Alice, "wake", current.ETag!));
-        await Assert.AllAsync([current.ETag!, "0"], async etag => Assert.False(await table.RemoveRow(Alice, "wake", etag)));
+        await Assert.AllAsync([current.ETag!, "0"], async etag =>
+            Assert.False(await table.RemoveRow(Alice, "wake", etag))
+        );
         Assert.Null(await table.ReadRow(Alice, "wake"));
 
         await UpsertAsync(table, Alice, "wake");
-        await Assert.AllAsync([stale.ETag!, current.ETag!], async etag => Assert.False(await table.RemoveRow(Alice, "wake", etag)));
+        await Assert.AllAsync([stale.ETag!, current.ETag!], async etag =>
+            Assert.False(await table.RemoveRow(Alice, "wake", etag))
+        );
     }
 
     [Fact]
@@ -57,7 +65,8 @@ public abstract class ReminderTableContract : ProviderTests
         uint[] hashes = [0, 9, 0x10, 0x7FFF_FFFF, 0x8000_0000, uint.MaxValue];
         foreach (uint hash in hashes)
         {
-            // This id carries a chosen hash. Reading gives it its real hash, so the reminder's name says which one it is.
+            // This id carries a chosen hash. Reading gives it its real hash, so the reminder's name says which one it
+            // is.
             int keyHash = unchecked((int)(hash - (Alice.Type.GetUniformHashCode() * 31)));
             GrainId grain = new(Alice.Type, IdSpan.UnsafeCreate("key"u8.ToArray(), keyHash));
             Assert.Equal(hash, grain.GetUniformHashCode());
@@ -67,8 +76,13 @@ public abstract class ReminderTableContract : ProviderTests
         uint[] bounds = [.. hashes, 8, uint.MaxValue - 1];
         foreach ((uint begin, uint end) in bounds.SelectMany(begin => bounds.Select(end => (begin, end))))
         {
-            IEnumerable<uint> expected = hashes.Where(hash => begin < end ? hash > begin && hash <= end : hash > begin || hash <= end);
-            Assert.Equal(expected.Select(hash => $"{hash}").Order(), (await table.ReadRows(begin, end)).Reminders.Select(row => row.ReminderName).Order());
+            IEnumerable<uint> expected = hashes.Where(hash =>
+                begin < end ? hash > begin && hash <= end : hash > begin || hash <= end
+            );
+            Assert.Equal(
+                expected.Select(hash => $"{hash}").Order(),
+                (await table.ReadRows(begin, end)).Reminders.Select(row => row.ReminderName).Order()
+            );
         }
     }
 
@@ -77,7 +91,9 @@ public abstract class ReminderTableContract : ProviderTests
     {
         IReminderTable table = await OpenAsync();
         string[] names = [.. Enumerable.Range(0, ListOptions.MaxPageSize + 1).Select(i => $"{i:D4}")];
-        await Parallel.ForEachAsync(names, new ParallelOptions { MaxDegreeOfParallelism = 32 }, async (name, _) => await UpsertAsync(table, Alice, name));
+        await Parallel.ForEachAsync(names, new ParallelOptions { MaxDegreeOfParallelism = 32 }, async (name, _) =>
+            await UpsertAsync(table, Alice, name)
+        );
 
         Assert.Equal(names, (await table.ReadRows(0, 0)).Reminders.Select(row => row.ReminderName).Order());
     }
@@ -93,7 +109,9 @@ public abstract class ReminderTableContract : ProviderTests
         {
             ReminderEntry[] written = await Task.WhenAll(texts.Select(name => UpsertAsync(table, grain, name)));
             Assert.Equal(
-                written.Select(Describe).Order(StringComparer.Ordinal), (await table.ReadRows(grain)).Reminders.Select(Describe).Order(StringComparer.Ordinal));
+                written.Select(Describe).Order(StringComparer.Ordinal),
+                (await table.ReadRows(grain)).Reminders.Select(Describe).Order(StringComparer.Ordinal)
+            );
         }
 
         Assert.Equal(texts.Length * texts.Length, (await table.ReadRows(0, 0)).Reminders.Count);
@@ -104,7 +122,13 @@ public abstract class ReminderTableContract : ProviderTests
     {
         IReminderTable table = await OpenAsync();
 
-        foreach (GrainId grain in new[] { GrainId.Create("shop/user", "alice"), new GrainId(Alice.Type, new IdSpan([0xFF, 0xFE])) })
+        foreach (
+            GrainId grain in new[]
+            {
+                GrainId.Create("shop/user", "alice"),
+                new GrainId(Alice.Type, new IdSpan([0xFF, 0xFE])),
+            }
+        )
         {
             await UpsertAsync(table, grain, "wake");
             Assert.Equal(KeepsEveryGrainId, (await table.ReadRow(grain, "wake"))!.GrainId == grain);
@@ -119,17 +143,33 @@ public abstract class ReminderTableContract : ProviderTests
         await Task.WhenAll(others.Select(other => UpsertAsync(other, Alice, "theirs")));
         await UpsertAsync(table, Alice, "ours");
 
-        Assert.Equal("ours", Assert.Single((await (await OpenAsync(clusterId: "green")).ReadRows(0, 0)).Reminders).ReminderName);
+        Assert.Equal(
+            "ours",
+            Assert.Single((await (await OpenAsync(clusterId: "green")).ReadRows(0, 0)).Reminders).ReminderName
+        );
         await table.TestOnlyClearTable();
 
         Assert.Empty((await table.ReadRows(0, 0)).Reminders);
-        await Assert.AllAsync(others, async other => Assert.Equal("theirs", Assert.Single((await other.ReadRows(0, 0)).Reminders).ReminderName));
+        await Assert.AllAsync(others, async other =>
+            Assert.Equal("theirs", Assert.Single((await other.ReadRows(0, 0)).Reminders).ReminderName)
+        );
     }
 
-    protected static async Task<ReminderEntry> UpsertAsync(IReminderTable table, GrainId grain, string name, TimeSpan? period = null)
+    protected static async Task<ReminderEntry> UpsertAsync(
+        IReminderTable table,
+        GrainId grain,
+        string name,
+        TimeSpan? period = null
+    )
     {
         DateTime start = new DateTime(2026, 1, 1, 12, 0, 0, DateTimeKind.Utc).AddTicks(1234567);
-        ReminderEntry reminder = new() { GrainId = grain, ReminderName = name, StartAt = start, Period = period ?? TimeSpan.FromTicks(600_000_001) };
+        ReminderEntry reminder = new()
+        {
+            GrainId = grain,
+            ReminderName = name,
+            StartAt = start,
+            Period = period ?? TimeSpan.FromTicks(600_000_001),
+        };
         reminder.ETag = await table.UpsertRow(reminder);
         return reminder;
     }
@@ -143,5 +183,6 @@ public abstract class ReminderTableContract : ProviderTests
         return table;
     }
 
-    private static string Describe(ReminderEntry? row) => $"{row?.GrainId} {row?.ReminderName} {row?.StartAt:O} {row?.Period} {row?.ETag}";
+    private static string Describe(ReminderEntry? row) =>
+        $"{row?.GrainId} {row?.ReminderName} {row?.StartAt:O} {row?.Period} {row?.ETag}";
 }

@@ -2,7 +2,9 @@ namespace RaftStore.Orleans.Tests.Silos;
 
 public interface ICounterGrain : IGrainWithIntegerKey
 {
-    /// <summary>Starts a reminder if this activation is on the given silo. Otherwise it deactivates, and returns false.</summary>
+    /// <summary>
+    /// Starts a reminder if this activation is on the given silo. Otherwise it deactivates, and returns false.
+    /// </summary>
     Task<bool> StartAsync(SiloAddress host);
 
     /// <summary>Counts an increment, and returns the new count.</summary>
@@ -27,7 +29,10 @@ public sealed class Counter
 }
 
 /// <summary>As naive as an application's grain: it neither retries nor recognizes a repeated increment.</summary>
-public sealed class CounterGrain([PersistentState("counter")] IPersistentState<Counter> counter, ILocalSiloDetails silo) : Grain, ICounterGrain, IRemindable
+public sealed class CounterGrain([PersistentState("counter")] IPersistentState<Counter> counter, ILocalSiloDetails silo)
+    : Grain,
+        ICounterGrain,
+        IRemindable
 {
     public async Task<bool> StartAsync(SiloAddress host)
     {

@@ -9,8 +9,14 @@ public interface IAlarmGrain : IGrainWithIntegerKey
     Task SetAsync(TimeSpan period);
 }
 
-/// <summary>Records its reminder's first tick on each silo in the store. A slow machine could not keep up with writing every tick.</summary>
-public sealed class AlarmGrain([PersistentState("ticks")] IPersistentState<int> ticks, ILocalSiloDetails silo) : Grain, IAlarmGrain, IRemindable
+/// <summary>
+/// Records its reminder's first tick on each silo in the store. A slow machine could not keep up with writing every
+/// tick.
+/// </summary>
+public sealed class AlarmGrain([PersistentState("ticks")] IPersistentState<int> ticks, ILocalSiloDetails silo)
+    : Grain,
+        IAlarmGrain,
+        IRemindable
 {
     /// <summary>The silo and key of each grain that has recorded a tick.</summary>
     public static ConcurrentDictionary<(SiloAddress Silo, long Key), bool> Rung { get; } = [];
@@ -29,7 +35,9 @@ public sealed class AlarmGrain([PersistentState("ticks")] IPersistentState<int> 
     }
 }
 
-/// <summary>The silo's activations fill this process's thread pool. So this test runs alone, and its nodes are processes.</summary>
+/// <summary>
+/// The silo's activations fill this process's thread pool. So this test runs alone, and its nodes are processes.
+/// </summary>
 [CollectionDefinition(nameof(ManyRemindersTests), DisableParallelization = true)]
 [Collection(nameof(ManyRemindersTests))]
 [Trait("Category", "Extended")]
@@ -41,7 +49,8 @@ public sealed class ManyRemindersTests
     public async Task Silo_TenThousandReminders_StartsAndFiresAll()
     {
         using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
-        string store = $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
+        string store =
+            $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
         Stopwatch clock = Stopwatch.StartNew();
         await using (TestSilo first = new(store, "first"))
         {
@@ -51,7 +60,9 @@ public sealed class ManyRemindersTests
             // Orleans gives each call 30 s, and on a busy machine a call also waits for the others in its chunk.
             foreach (int[] keys in Enumerable.Range(0, Reminders).Chunk(200))
             {
-                await Task.WhenAll(keys.Select(key => first.Grains.GetGrain<IAlarmGrain>(key).SetAsync(TimeSpan.FromSeconds(30))));
+                await Task.WhenAll(
+                    keys.Select(key => first.Grains.GetGrain<IAlarmGrain>(key).SetAsync(TimeSpan.FromSeconds(30)))
+                );
             }
 
             Log("all reminders are registered");
@@ -72,6 +83,7 @@ public sealed class ManyRemindersTests
 
         int Fired() => AlarmGrain.Rung.Count(rung => rung.Key.Silo.Equals(second.Address));
 
-        void Log(string what) => TestContext.Current.TestOutputHelper!.WriteLine($"{clock.Elapsed.TotalSeconds,5:F1} s: {what}");
+        void Log(string what) =>
+            TestContext.Current.TestOutputHelper!.WriteLine($"{clock.Elapsed.TotalSeconds, 5:F1} s: {what}");
     }
 }

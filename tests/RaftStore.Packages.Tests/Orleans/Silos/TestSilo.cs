@@ -19,15 +19,21 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
 
     /// <param name="fromConfiguration">Whether the configuration selects the providers, rather than the code.</param>
     public TestSilo(RaftStoreTestCluster store, string name, bool fromConfiguration = false)
-        : this(store.ConnectionString, name, store.CreateLink(), fromConfiguration)
-    {
-    }
+        : this(store.ConnectionString, name, store.CreateLink(), fromConfiguration) { }
 
     /// <param name="link">Cuts the silo off from the store when it is killed; null for none.</param>
-    public TestSilo(string connectionString, string name, RaftStoreTestLink? link = null, bool fromConfiguration = false)
+    public TestSilo(
+        string connectionString,
+        string name,
+        RaftStoreTestLink? link = null,
+        bool fromConfiguration = false
+    )
     {
         (Name, _link) = (name, link);
-        HostApplicationBuilder builder = CreateBuilder(connectionString, fromConfiguration ? ["Clustering", "Reminders", "GrainStorage:Default"] : []);
+        HostApplicationBuilder builder = CreateBuilder(
+            connectionString,
+            fromConfiguration ? ["Clustering", "Reminders", "GrainStorage:Default"] : []
+        );
         builder.AddRaftStoreClient("store", options => link?.Attach(options));
         builder.Services.AddSingleton<IFatalErrorHandler>(this);
         builder.UseOrleans(silo =>
@@ -51,17 +57,24 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
     public IGrainFactory Grains => _host.Services.GetRequiredService<IGrainFactory>();
 
     /// <summary>The silos that this silo takes to be active.</summary>
-    public IEnumerable<SiloAddress> ActivePeers => _host.Services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values
-        .Where(member => member.Status == SiloStatus.Active).Select(member => member.SiloAddress);
+    public IEnumerable<SiloAddress> ActivePeers =>
+        _host
+            .Services.GetRequiredService<IClusterMembershipService>()
+            .CurrentSnapshot.Members.Values.Where(member => member.Status == SiloStatus.Active)
+            .Select(member => member.SiloAddress);
 
     /// <summary>The error for which Orleans would have ended the process.</summary>
     public string? FatalError { get; private set; }
 
-    /// <summary>A host whose configuration names the store, and selects RaftStore for these kinds of provider.</summary>
+    /// <summary>
+    /// A host whose configuration names the store, and selects RaftStore for these kinds of provider.
+    /// </summary>
     public static HostApplicationBuilder CreateBuilder(string connectionString, string[] providers)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
-        builder.Configuration.AddInMemoryCollection(providers.Select(kind => KeyValuePair.Create($"Orleans:{kind}:ProviderType", (string?)"RaftStore")));
+        builder.Configuration.AddInMemoryCollection(
+            providers.Select(kind => KeyValuePair.Create($"Orleans:{kind}:ProviderType", (string?)"RaftStore"))
+        );
         builder.Configuration["ConnectionStrings:store"] = connectionString;
         return builder;
     }
@@ -70,7 +83,9 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
 
     public Task StopAsync() => _stopped ??= _host.StopAsync();
 
-    /// <summary>Ends the silo like a crash. It first loses the store and all its connections, so it can tell nobody.</summary>
+    /// <summary>
+    /// Ends the silo like a crash. It first loses the store and all its connections, so it can tell nobody.
+    /// </summary>
     public void Kill()
     {
         _link?.Cut();
@@ -84,40 +99,50 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
 
         // Even a killed silo tries for two minutes to report its death.
         _link?.Restore();
-        await _stopped!.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await _stopped!.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+        );
         await ((IAsyncDisposable)_host).DisposeAsync();
         _killed.Dispose();
     }
 
     bool IFatalErrorHandler.IsUnexpected(Exception exception) => true;
 
-    void IFatalErrorHandler.OnFatalException(object? sender, string? context, Exception? exception) => FatalError = $"{sender}: {context}: {exception}";
+    void IFatalErrorHandler.OnFatalException(object? sender, string? context, Exception? exception) =>
+        FatalError = $"{sender}: {context}: {exception}";
 
-    private void Configure(ISiloBuilder silo) => silo
-        .ConfigureEndpoints(IPAddress.Loopback, Ports.Next(), Ports.Next())
-        .Configure<ReminderOptions>(options => options.MinimumReminderPeriod = TimeSpan.FromSeconds(1))
-        .Configure<ClusterMembershipOptions>(options =>
-        {
-            // A stall of this process costs a healthy silo only one probe, because the silos that probe it stall too.
-            (options.ProbeTimeout, options.NumMissedProbesLimit) = (TimeSpan.FromSeconds(1), 4);
-            (options.IAmAliveTablePublishTimeout, options.NumMissedTableIAmAliveLimit) = (TimeSpan.FromSeconds(1), 120);
-        })
-        .Configure<SiloConnectionOptions>(options =>
-        {
-            options.ConfigureSiloInboundConnection(AbortWhenKilled);
-            options.ConfigureSiloOutboundConnection(AbortWhenKilled);
-            options.ConfigureGatewayInboundConnection(AbortWhenKilled);
-        })
-        .AddOutgoingGrainCallFilter(call =>
-        {
-            RequestContext.Set(SenderKey, Name);
-            return call.Invoke();
-        });
+    private void Configure(ISiloBuilder silo) =>
+        silo.ConfigureEndpoints(IPAddress.Loopback, Ports.Next(), Ports.Next())
+            .Configure<ReminderOptions>(options => options.MinimumReminderPeriod = TimeSpan.FromSeconds(1))
+            .Configure<ClusterMembershipOptions>(options =>
+            {
+                // A stall of this process costs a healthy silo only one probe, because the silos that probe it stall
+                // too.
+                (options.ProbeTimeout, options.NumMissedProbesLimit) = (TimeSpan.FromSeconds(1), 4);
+                (options.IAmAliveTablePublishTimeout, options.NumMissedTableIAmAliveLimit) = (
+                    TimeSpan.FromSeconds(1),
+                    120
+                );
+            })
+            .Configure<SiloConnectionOptions>(options =>
+            {
+                options.ConfigureSiloInboundConnection(AbortWhenKilled);
+                options.ConfigureSiloOutboundConnection(AbortWhenKilled);
+                options.ConfigureGatewayInboundConnection(AbortWhenKilled);
+            })
+            .AddOutgoingGrainCallFilter(call =>
+            {
+                RequestContext.Set(SenderKey, Name);
+                return call.Invoke();
+            });
 
-    private void AbortWhenKilled(IConnectionBuilder connections) => connections.Use(next => async connection =>
-    {
-        await using CancellationTokenRegistration abort = _killed.Token.Register(connection.Abort);
-        _killed.Token.ThrowIfCancellationRequested();
-        await next(connection);
-    });
+    private void AbortWhenKilled(IConnectionBuilder connections) =>
+        connections.Use(next =>
+            async connection =>
+            {
+                await using CancellationTokenRegistration abort = _killed.Token.Register(connection.Abort);
+                _killed.Token.ThrowIfCancellationRequested();
+                await next(connection);
+            }
+        );
 }

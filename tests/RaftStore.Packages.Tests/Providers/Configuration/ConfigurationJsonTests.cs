@@ -19,19 +19,28 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
     [Fact]
     public async Task Document_OfEveryShape_ReadsLikeAJsonFile()
     {
-        const string Json = "\uFEFF" + """
-            { /* a comment */ "A": { "b": 1.50, "C": [true, null, { "x/y": "ä" }], "": { "": 1 } }, "a:d": "", "Empty": {}, "None": [],
-              "Many": [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10], }
-            """;
+        const string Json =
+            "\uFEFF"
+            + """
+                { /* a comment */ "A": { "b": 1.50, "C": [true, null, { "x/y": "ä" }], "": { "": 1 } }, "a:d": "", "Empty": {}, "None": [],
+                  "Many": [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10], }
+                """;
         await Store.PutAsync("base.json", Json);
-        IConfigurationRoot file = new ConfigurationBuilder().AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(Json))).Build();
+        IConfigurationRoot file = new ConfigurationBuilder()
+            .AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(Json)))
+            .Build();
 
-        using var stored = (ConfigurationRoot)new ConfigurationBuilder()
-            .AddRaftStore(RaftStoreClientOptions.Parse(node.Cluster.ConnectionString), _prefix, options => options.JsonDocuments.Add("base.json")).Build();
+        using var stored = (ConfigurationRoot)
+            new ConfigurationBuilder()
+                .AddRaftStore(RaftStoreClientOptions.Parse(node.Cluster.ConnectionString), _prefix, options =>
+                    options.JsonDocuments.Add("base.json")
+                )
+                .Build();
 
         Assert.Equal(Lines(file), Lines(stored), StringComparer.OrdinalIgnoreCase);
 
-        static IEnumerable<string> Lines(IConfiguration configuration) => configuration.AsEnumerable().Select(pair => $"{pair.Key}={pair.Value ?? "null"}");
+        static IEnumerable<string> Lines(IConfiguration configuration) =>
+            configuration.AsEnumerable().Select(pair => $"{pair.Key}={pair.Value ?? "null"}");
     }
 
     [Fact]
@@ -40,12 +49,19 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
         await Store.PutAsync("Routes/shop/D", "single");
         await Store.PutAsync("Routes/shop", """{"C":"section","D":"section"}""");
         await Store.PutAsync("added.json", """{"Routes":{"shop":{"B":"added","C":"added"}}}""");
-        await Store.Txn().Put("base.json", """{"Routes":{"shop":{"A":"base","B":"base"}}}""").Put("other.json", "{}").CommitAsync();
+        await Store
+            .Txn()
+            .Put("base.json", """{"Routes":{"shop":{"A":"base","B":"base"}}}""")
+            .Put("other.json", "{}")
+            .CommitAsync();
 
         using IHost host = await StartAsync();
 
         IConfiguration configuration = host.Get<IConfiguration>();
-        Assert.Equal(["base", "added", "section", "single"], configuration.GetSection("Routes:shop").GetChildren().Select(child => child.Value));
+        Assert.Equal(
+            ["base", "added", "section", "single"],
+            configuration.GetSection("Routes:shop").GetChildren().Select(child => child.Value)
+        );
         Assert.Equal(("{}", null), (configuration["other.json"], configuration["base.json"]));
         await Store.DeleteAsync("added.json");
         await UntilAsync("the base applies", () => configuration["Routes:shop:B"] == "base");
@@ -69,7 +85,10 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
             Assert.DoesNotContain("tsecret", host.Get<LineLogger>().ToString());
         }
 
-        Assert.Contains("base.json' is not a valid", (await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("no-copy"))).Message);
+        Assert.Contains(
+            "base.json' is not a valid",
+            (await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("no-copy"))).Message
+        );
         using IHost restarted = await StartAsync();
         Assert.Equal("1", restarted.Get<IConfiguration>()["A"]);
         await Store.PutAsync("base.json", """{"A":4}""");

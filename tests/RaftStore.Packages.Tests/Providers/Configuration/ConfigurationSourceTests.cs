@@ -24,15 +24,25 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     [Fact]
     public async Task Keys_OfEveryKind_BecomePathsOrAreLeftOutWithAWarning()
     {
-        await node.Client.Txn().Put(_prefix + "Limits/Max", "older").Put(_prefix + "Hosts/0", "ä").Put(_prefix + "Hosts:1", "").Put(_prefix, "no path")
-            .Put(_prefix + "Logo", new byte[] { 0xFF }).Put(_prefix.TrimEnd('/') + "2/Other", "1").CommitAsync();
+        await node
+            .Client.Txn()
+            .Put(_prefix + "Limits/Max", "older")
+            .Put(_prefix + "Hosts/0", "ä")
+            .Put(_prefix + "Hosts:1", "")
+            .Put(_prefix, "no path")
+            .Put(_prefix + "Logo", new byte[] { 0xFF })
+            .Put(_prefix.TrimEnd('/') + "2/Other", "1")
+            .CommitAsync();
         await node.Client.PutAsync(_prefix + "LIMITS/max", "newer");
 
         using IHost host = await StartAsync(node.Cluster.ConnectionString);
 
         IConfiguration configuration = host.Get<IConfiguration>();
         Assert.Equal(["ä", ""], configuration.GetSection("Hosts").Get<string[]>()!);
-        Assert.Equal(("newer", null, null), (configuration["Limits:Max"], configuration["Logo"], configuration["Other"]));
+        Assert.Equal(
+            ("newer", null, null),
+            (configuration["Limits:Max"], configuration["Logo"], configuration["Other"])
+        );
         await host.LoggedAsync("Logo' is left out");
         await host.LoggedAsync("Limits/Max' is left out");
         await node.Client.DeleteAsync(_prefix + "LIMITS/max");
@@ -67,11 +77,12 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         using IHost host = await StartAsync(node.Cluster.ConnectionString);
         using ManualResetEventSlim written = new();
         ConcurrentQueue<int> reloads = [];
-        host.Get<IOptionsMonitor<Pair>>().OnChange(pair =>
-        {
-            reloads.Enqueue(pair.First);
-            written.Wait(Eventually.Deadline);
-        });
+        host.Get<IOptionsMonitor<Pair>>()
+            .OnChange(pair =>
+            {
+                reloads.Enqueue(pair.First);
+                written.Wait(Eventually.Deadline);
+            });
 
         for (int i = 1; i <= Count; i++)
         {
@@ -102,11 +113,15 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         Action? interrupt = () =>
         {
             using ManualResetEventSlim reloaded = new();
-            using IDisposable listening = ((IConfiguration)builder.Configuration).GetReloadToken().RegisterChangeCallback(_ => reloaded.Set(), null);
+            using IDisposable listening = ((IConfiguration)builder.Configuration)
+                .GetReloadToken()
+                .RegisterChangeCallback(_ => reloaded.Set(), null);
             WritePairAsync(node.Client, 2).GetAwaiter().GetResult();
             Assert.True(reloaded.Wait(Eventually.Deadline));
         };
-        builder.Services.Configure<Pair>(pair => pair.OnFirstSet(Interlocked.Exchange(ref interrupt, null))).Configure<Pair>(builder.Configuration);
+        builder
+            .Services.Configure<Pair>(pair => pair.OnFirstSet(Interlocked.Exchange(ref interrupt, null)))
+            .Configure<Pair>(builder.Configuration);
         await using WebApplication app = builder.Build();
 
         Pair seen = reader switch
@@ -119,7 +134,9 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         };
 
         Assert.Equal((1, expectedSecond), (seen.First, seen.Second));
-        await UntilAsync("the monitor is current", () => app.Get<IOptionsMonitor<Pair>>().CurrentValue is { First: 2, Second: 2 });
+        await UntilAsync("the monitor is current", () =>
+            app.Get<IOptionsMonitor<Pair>>().CurrentValue is { First: 2, Second: 2 }
+        );
 
         Pair Bind(IConfiguration configuration)
         {
@@ -135,7 +152,9 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     {
         using IHost host = await StartAsync(node.Cluster.ConnectionString);
         IOptionsMonitor<Pair> monitor = host.Get<IOptionsMonitor<Pair>>();
-        ChangeToken.OnChange(host.Get<IConfiguration>().GetReloadToken, () => throw new InvalidOperationException("a bug"));
+        ChangeToken.OnChange(host.Get<IConfiguration>().GetReloadToken, () =>
+            throw new InvalidOperationException("a bug")
+        );
 
         await node.Client.PutAsync(_prefix + "First", "many");
         await host.LoggedAsync("A callback failed");
@@ -151,7 +170,11 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     public async Task Start_WhileTheStoreIsDown_UsesTheLatestCopyAndThenCatchesUp()
     {
         await WritePairAsync(node.Client, 1);
-        using (IHost first = await StartAsync(node.Cluster.ConnectionString, options => options.LastGoodCopyPath = CopyPath))
+        using (
+            IHost first = await StartAsync(node.Cluster.ConnectionString, options =>
+                options.LastGoodCopyPath = CopyPath
+            )
+        )
         {
             await WritePairAsync(node.Client, 2);
             await UntilAsync("the copy is saved", () => File.ReadAllText(CopyPath).Contains("\"First\": \"2\""));
@@ -160,15 +183,21 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         await WritePairAsync(node.Client, 3);
         RaftStoreTestLink link = node.Cluster.CreateLink();
         link.Cut();
-        using IHost second = await StartAsync(
-            node.Cluster.ConnectionString + ";Timeout=1s", options => (options.LastGoodCopyPath, options.ConfigureClient) = (CopyPath, link.Attach));
+        using IHost second = await StartAsync(node.Cluster.ConnectionString + ";Timeout=1s", options =>
+            (options.LastGoodCopyPath, options.ConfigureClient) = (CopyPath, link.Attach)
+        );
 
         Assert.Equal(2, second.Get<IOptionsMonitor<Pair>>().CurrentValue.Second);
         Assert.Equal([CopyPath], Directory.GetFiles(Path.GetDirectoryName(CopyPath)!));
-        Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(CopyPath) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+        Assert.True(
+            OperatingSystem.IsWindows()
+                || File.GetUnixFileMode(CopyPath) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)
+        );
         await second.LoggedAsync("starts with the last good copy");
         link.Restore();
-        await UntilAsync("the store's values arrive", () => second.Get<IOptionsMonitor<Pair>>().CurrentValue.Second == 3);
+        await UntilAsync("the store's values arrive", () =>
+            second.Get<IOptionsMonitor<Pair>>().CurrentValue.Second == 3
+        );
     }
 
     [Theory]
@@ -181,18 +210,38 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     {
         await node.Client.PutAsync(_prefix + "Name", "value");
         RaftStoreClientOptions client = RaftStoreClientOptions.Parse(node.Cluster.ConnectionString);
-        ((IDisposable)new ConfigurationBuilder().AddRaftStore(client, _prefix, options => options.LastGoodCopyPath = CopyPath).Build()).Dispose();
+        (
+            (IDisposable)
+                new ConfigurationBuilder()
+                    .AddRaftStore(client, _prefix, options => options.LastGoodCopyPath = CopyPath)
+                    .Build()
+        ).Dispose();
         if (reason == "is damaged")
         {
-            await File.WriteAllTextAsync(CopyPath, (await File.ReadAllTextAsync(CopyPath)).Replace("\"value\"", "\"valve\""));
+            await File.WriteAllTextAsync(
+                CopyPath,
+                (await File.ReadAllTextAsync(CopyPath)).Replace("\"value\"", "\"valve\"")
+            );
         }
 
         string prefix = reason == "belongs to the prefix" ? "other/" : _prefix;
-        string? path = reason switch { "set LastGoodCopyPath or Optional" => null, "does not exist yet" => CopyPath + "2", _ => CopyPath };
-        IConfigurationRoot Build(bool isOptional) => new ConfigurationBuilder()
-            .AddRaftStore(RaftStoreClientOptions.Parse(Nowhere), prefix, options => (options.Optional, options.LastGoodCopyPath) = (isOptional, path)).Build();
+        string? path = reason switch
+        {
+            "set LastGoodCopyPath or Optional" => null,
+            "does not exist yet" => CopyPath + "2",
+            _ => CopyPath,
+        };
+        IConfigurationRoot Build(bool isOptional) =>
+            new ConfigurationBuilder()
+                .AddRaftStore(RaftStoreClientOptions.Parse(Nowhere), prefix, options =>
+                    (options.Optional, options.LastGoodCopyPath) = (isOptional, path)
+                )
+                .Build();
 
-        Assert.Matches($@"\. T.*{reason}", Assert.Throws<InvalidOperationException>(() => Build(isOptional: false)).Message); // A sentence of its own.
+        Assert.Matches(
+            $@"\. T.*{reason}",
+            Assert.Throws<InvalidOperationException>(() => Build(isOptional: false)).Message
+        ); // A sentence of its own.
         using ConfigurationRoot optional = (ConfigurationRoot)Build(isOptional: true);
         Assert.Empty(optional.GetChildren());
     }
@@ -209,14 +258,28 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         Assert.Contains("403", Failure(reader, "secret/"));
         Assert.Contains("LastGoodCopyPath", Failure(reader, _prefix));
 
-        string Failure(string? connectionString, string prefix) => Assert.ThrowsAny<Exception>(() => Builder(connectionString).Configuration
-            .AddRaftStore("store", prefix, options => (options.Optional, options.LastGoodCopyPath) = (true, CopyPath))).Message;
+        string Failure(string? connectionString, string prefix) =>
+            Assert
+                .ThrowsAny<Exception>(() =>
+                    Builder(connectionString)
+                        .Configuration.AddRaftStore("store", prefix, options =>
+                            (options.Optional, options.LastGoodCopyPath) = (true, CopyPath)
+                        )
+                )
+                .Message;
     }
 
     [Fact]
     public async Task Source_AfterACompactionAndARestore_CatchesUp()
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(
+            new()
+            {
+                NodeCount = 1,
+                UseTls = true,
+                UseAuthentication = true,
+            }
+        );
         RaftStoreClient client = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
         await client.PutAsync(_prefix + "Old", "1");
         RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
@@ -229,10 +292,14 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         await WritePairAsync(client, 1);
         await client.Maintenance.CompactAsync((await WritePairAsync(client, 2)).Revision);
         link.Restore();
-        await UntilAsync("the compacted changes arrive", () => configuration["Second"] == "2" && configuration["Old"] is null);
+        await UntilAsync("the compacted changes arrive", () =>
+            configuration["Second"] == "2" && configuration["Old"] is null
+        );
 
         await cluster.RestoreAsync(backup);
-        await UntilAsync("the restored values arrive", () => configuration["Second"] is null && configuration["Old"] == "1");
+        await UntilAsync("the restored values arrive", () =>
+            configuration["Second"] is null && configuration["Old"] == "1"
+        );
     }
 
     /// <summary>The empty cluster has the higher revision, so only its id gives it away.</summary>
@@ -242,9 +309,18 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     [InlineData("before the start")]
     public async Task Source_EmptyClusterAtTheSameAddress_ErasesNeitherValuesNorCopy(string when)
     {
-        RaftStoreTestClusterOptions secured = new() { NodeCount = 1, UseTls = true, UseAuthentication = true };
-        await using RaftStoreTestCluster original = await RaftStoreTestCluster.StartAsync(secured), empty = await RaftStoreTestCluster.StartAsync(secured);
-        await File.AppendAllTextAsync(original.Certificates!.CaFile, await File.ReadAllTextAsync(empty.Certificates!.CaFile));
+        RaftStoreTestClusterOptions secured = new()
+        {
+            NodeCount = 1,
+            UseTls = true,
+            UseAuthentication = true,
+        };
+        await using RaftStoreTestCluster original = await RaftStoreTestCluster.StartAsync(secured),
+            empty = await RaftStoreTestCluster.StartAsync(secured);
+        await File.AppendAllTextAsync(
+            original.Certificates!.CaFile,
+            await File.ReadAllTextAsync(empty.Certificates!.CaFile)
+        );
         await WritePairAsync(original.CreateClient(), 1);
         await empty.CreateClient().Maintenance.BumpRevisionAsync(100);
         int port = original.Nodes[0].Endpoint.Port;
@@ -253,7 +329,10 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
 
         port = when == "after a start from the copy" ? 1 : empty.Nodes[0].Endpoint.Port;
         await original.Nodes[0].KillAsync();
-        using IHost host = when == "while the application runs" ? first : await StartAsync(original.ConnectionString + ";Timeout=1s", Configure);
+        using IHost host =
+            when == "while the application runs"
+                ? first
+                : await StartAsync(original.ConnectionString + ";Timeout=1s", Configure);
         port = empty.Nodes[0].Endpoint.Port;
 
         await host.LoggedAsync("was not restored from this client's cluster");
@@ -267,11 +346,13 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         void Configure(RaftStoreConfigurationOptions options)
         {
             (options.LastGoodCopyPath, options.Optional) = (CopyPath, true);
-            options.ConfigureClient = client => client.ConfigureHandler = handler =>
-            {
-                handler.ConnectCallback = (_, _) => new(new TcpClient("127.0.0.1", Volatile.Read(ref port)).GetStream());
-                return handler;
-            };
+            options.ConfigureClient = client =>
+                client.ConfigureHandler = handler =>
+                {
+                    handler.ConnectCallback = (_, _) =>
+                        new(new TcpClient("127.0.0.1", Volatile.Read(ref port)).GetStream());
+                    return handler;
+                };
         }
     }
 
@@ -294,14 +375,20 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     public async Task PlainBuilder_DisposedOfInAReloadCallback_ReloadsNoMore()
     {
         IConfigurationBuilder builder = new ConfigurationBuilder()
-            .AddCommandLine([$"ConnectionStrings:store={node.Cluster.ConnectionString}"]).AddJsonStream(new MemoryStream("""{"Kept":"1"}"""u8.ToArray()));
+            .AddCommandLine([$"ConnectionStrings:store={node.Cluster.ConnectionString}"])
+            .AddJsonStream(new MemoryStream("""{"Kept":"1"}"""u8.ToArray()));
         ConfigurationRoot configuration = (ConfigurationRoot)builder.AddRaftStore("store", _prefix).Build();
         TaskCompletionSource disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        configuration.GetReloadToken().RegisterChangeCallback(_ =>
-        {
-            configuration.Dispose();
-            disposed.SetResult();
-        }, null);
+        configuration
+            .GetReloadToken()
+            .RegisterChangeCallback(
+                _ =>
+                {
+                    configuration.Dispose();
+                    disposed.SetResult();
+                },
+                null
+            );
         using IHost witness = await StartAsync(node.Cluster.ConnectionString);
 
         await WritePairAsync(node.Client, 1);

@@ -22,20 +22,28 @@ public abstract class KeyRingContract
         Assert.Empty(repository.GetAllElements());
         (string Name, XElement Element)[] stored =
         [
-            ("same", new("a", new XAttribute("text", "<ü&\">"), new XComment(" note "))), ("same", new(XName.Get("b", "urn:b"), "line\nbreak")),
-            ("../x/y z", new("c")), ("", new("d")), (null!, new("e", new string('x', 200_000))),
+            ("same", new("a", new XAttribute("text", "<ü&\">"), new XComment(" note "))),
+            ("same", new(XName.Get("b", "urn:b"), "line\nbreak")),
+            ("../x/y z", new("c")),
+            ("", new("d")),
+            (null!, new("e", new string('x', 200_000))),
         ];
 
         Array.ForEach(stored, item => repository.StoreElement(item.Element, item.Name));
         repository.GetAllElements().First().Add(new XElement("changed"));
 
-        Assert.Equal(stored.Select(item => item.Element.ToString()), repository.GetAllElements().OrderBy(e => e.Name.LocalName).Select(e => e.ToString()));
+        Assert.Equal(
+            stored.Select(item => item.Element.ToString()),
+            repository.GetAllElements().OrderBy(e => e.Name.LocalName).Select(e => e.ToString())
+        );
     }
 
     [Fact]
     public async Task Hosts_OfOneRing_ReadEachOthersDataButAnotherRingCannot()
     {
-        using IHost nested = await StartAsync(Ring + "nested/"), first = await StartAsync(Ring), second = await StartAsync(Ring);
+        using IHost nested = await StartAsync(Ring + "nested/"),
+            first = await StartAsync(Ring),
+            second = await StartAsync(Ring);
 
         string cookie = ProtectorOf(first).Protect("cart");
 
@@ -52,7 +60,9 @@ public abstract class KeyRingContract
         foreach (string cookie in hosts.Select(host => ProtectorOf(host).Protect("cart")).ToArray())
         {
             // The first attempt may only start the refresh that finds another host's key.
-            await TestHosts.UntilAsync("all hosts read it", () => hosts.All(host => Record.Exception(() => ProtectorOf(host).Unprotect(cookie)) is null));
+            await TestHosts.UntilAsync("all hosts read it", () =>
+                hosts.All(host => Record.Exception(() => ProtectorOf(host).Unprotect(cookie)) is null)
+            );
         }
 
         Array.ForEach(hosts, host => host.Dispose());
@@ -77,7 +87,10 @@ public abstract class KeyRingContract
 
         using IHost second = await StartAsync(Ring);
 
-        Assert.Contains("revoked", Assert.Throws<CryptographicException>(() => ProtectorOf(second).Unprotect(cookie)).Message);
+        Assert.Contains(
+            "revoked",
+            Assert.Throws<CryptographicException>(() => ProtectorOf(second).Unprotect(cookie)).Message
+        );
         Assert.Equal("new", ProtectorOf(second).Unprotect(ProtectorOf(second).Protect("new")));
     }
 
@@ -88,7 +101,10 @@ public abstract class KeyRingContract
 
         // XmlKeyManager has the members of IDeletableKeyManager, but does not implement it.
         var keys = (XmlKeyManager)host.Get<IKeyManager>();
-        Assert.SkipWhen(!MustDelete && !keys.CanDeleteKeys, "This repository does not implement the optional IDeletableXmlRepository.");
+        Assert.SkipWhen(
+            !MustDelete && !keys.CanDeleteKeys,
+            "This repository does not implement the optional IDeletableXmlRepository."
+        );
         Guid current = keys.GetAllKeys().Single().KeyId;
         keys.RevokeKey(keys.CreateNewKey(DateTimeOffset.UtcNow.AddYears(-2), DateTimeOffset.UtcNow.AddYears(-1)).KeyId);
 
@@ -99,9 +115,11 @@ public abstract class KeyRingContract
 
     protected virtual bool MustDelete => false;
 
-    protected static IXmlRepository RepositoryOf(IHost host) => host.Get<IOptions<KeyManagementOptions>>().Value.XmlRepository!;
+    protected static IXmlRepository RepositoryOf(IHost host) =>
+        host.Get<IOptions<KeyManagementOptions>>().Value.XmlRepository!;
 
-    protected static IDataProtector ProtectorOf(IHost host) => host.Get<IDataProtectionProvider>().CreateProtector("cookies");
+    protected static IDataProtector ProtectorOf(IHost host) =>
+        host.Get<IDataProtectionProvider>().CreateProtector("cookies");
 
     protected abstract void Persist(HostApplicationBuilder builder, IDataProtectionBuilder protection, string ring);
 

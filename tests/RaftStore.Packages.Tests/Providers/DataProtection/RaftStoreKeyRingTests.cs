@@ -39,7 +39,9 @@ public sealed class RaftStoreKeyRingTests(SingleNode node) : KeyRingContract
         await cluster.Nodes[0].RestartAsync();
 
         await host.LoggedAsync("could not be loaded");
-        await TestHosts.UntilAsync("the ring works", () => Record.Exception(() => ProtectorOf(host).Protect("cart")) is null);
+        await TestHosts.UntilAsync("the ring works", () =>
+            Record.Exception(() => ProtectorOf(host).Protect("cart")) is null
+        );
     }
 
     [Fact]
@@ -53,7 +55,10 @@ public sealed class RaftStoreKeyRingTests(SingleNode node) : KeyRingContract
         Assert.Single(repository.GetAllElements());
         await node.Client.PutAsync(Ring + "revocation-1", "<revoc");
 
-        Assert.Contains(Ring + "revocation-1", Assert.Throws<InvalidOperationException>(repository.GetAllElements).Message);
+        Assert.Contains(
+            Ring + "revocation-1",
+            Assert.Throws<InvalidOperationException>(repository.GetAllElements).Message
+        );
     }
 
     [Theory]
@@ -75,7 +80,13 @@ public sealed class RaftStoreKeyRingTests(SingleNode node) : KeyRingContract
     {
         using IHost host = await StartAsync(Ring, generatesKeys: false);
         var repository = (IDeletableXmlRepository)RepositoryOf(host);
-        await node.Client.Txn().Put(Ring + "a", "<a>4</a>").Put(Ring + "b", "<b>3</b>").Put(Ring + "c", "<c>2</c>").Put(Ring + "d", "<d>1</d>").CommitAsync();
+        await node
+            .Client.Txn()
+            .Put(Ring + "a", "<a>4</a>")
+            .Put(Ring + "b", "<b>3</b>")
+            .Put(Ring + "c", "<c>2</c>")
+            .Put(Ring + "d", "<d>1</d>")
+            .CommitAsync();
 
         bool deletedAll = repository.DeleteElements(candidates =>
         {

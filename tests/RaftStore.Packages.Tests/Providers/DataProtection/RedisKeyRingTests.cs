@@ -15,7 +15,9 @@ public sealed class RedisKeyRingTests : KeyRingContract, IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await RedisServer.StartAsync();
-        _redis = await ConnectionMultiplexer.ConnectAsync($"{_server.ConnectionString},connectTimeout=60000,syncTimeout=60000");
+        _redis = await ConnectionMultiplexer.ConnectAsync(
+            $"{_server.ConnectionString},connectTimeout=60000,syncTimeout=60000"
+        );
     }
 
     public ValueTask DisposeAsync()

@@ -11,7 +11,10 @@ public sealed class KeyPrefixTests(SingleNode node)
     public async Task KeyPrefix_ConfiguredAfterTheRegistration_ScopesTheInjectedClient()
     {
         string prefix = SingleNode.NewPrefix();
-        HostApplicationBuilder builder = Builder(node.Cluster.ConnectionString, "RaftStore:Client:HealthCheckTimeout=2m");
+        HostApplicationBuilder builder = Builder(
+            node.Cluster.ConnectionString,
+            "RaftStore:Client:HealthCheckTimeout=2m"
+        );
         builder.AddRaftStoreClient("store");
         builder.Configuration["RaftStore:Client:KeyPrefix"] = prefix;
         using IHost host = await builder.StartAsync();

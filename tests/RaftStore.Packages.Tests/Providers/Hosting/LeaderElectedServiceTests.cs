@@ -22,7 +22,9 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
     {
         ConcurrentQueue<string> steps = [];
         HostApplicationBuilder builder = Builder(node.Cluster.ConnectionString);
-        builder.Services.AddSingleton(steps).AddLeaderElectedHostedService<FencedSteps>(_name, options => options.Ttl = Forever);
+        builder
+            .Services.AddSingleton(steps)
+            .AddLeaderElectedHostedService<FencedSteps>(_name, options => options.Ttl = Forever);
         builder.AddRaftStoreClient("store");
         using IHost first = await builder.StartAsync();
         await UntilAsync("the service has started", () => steps.Count == 3);
@@ -40,11 +42,21 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync();
         RaftStoreTestLink[] links = [cluster.CreateLink(), cluster.CreateLink(), cluster.CreateLink()];
         ConcurrentQueue<(Job Job, int Instance, int Rivals)> terms = [];
-        IHost[] hosts = await Task.WhenAll(links.Select((link, instance) => StartAsync((job, stopping) =>
-        {
-            terms.Enqueue((job, instance, _jobs.Count(other => other != job && other.MayAct)));
-            return IdleAsync(job, stopping);
-        }, TimeSpan.FromSeconds(2), cluster.ConnectionString, link.Attach)));
+        IHost[] hosts = await Task.WhenAll(
+            links.Select(
+                (link, instance) =>
+                    StartAsync(
+                        (job, stopping) =>
+                        {
+                            terms.Enqueue((job, instance, _jobs.Count(other => other != job && other.MayAct)));
+                            return IdleAsync(job, stopping);
+                        },
+                        TimeSpan.FromSeconds(2),
+                        cluster.ConnectionString,
+                        link.Attach
+                    )
+            )
+        );
         try
         {
             await DisturbAsync(leader => leader.KillAsync(), leader => leader.RestartAsync());
@@ -57,9 +69,13 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
         }
 
         Assert.All(terms, term => Assert.Equal(0, term.Rivals));
-        Assert.True(terms.Select(term => term.Job.Term.Fence.Token).Distinct().Count() == terms.Count, "Each term has its own service and token.");
+        Assert.True(
+            terms.Select(term => term.Job.Term.Fence.Token).Distinct().Count() == terms.Count,
+            "Each term has its own service and token."
+        );
 
-        // The store's leader fails while the application's leader is cut off, so each round needs a takeover during an election.
+        // The store's leader fails while the application's leader is cut off, so each round needs a takeover during an
+        // election.
         async Task DisturbAsync(Func<RaftStoreTestNode, Task> begin, Func<RaftStoreTestNode, Task> end)
         {
             RaftStoreTestNode leader = await cluster.WaitForLeaderAsync();
@@ -67,10 +83,18 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
             (Job job, int instance, _) = terms.Last();
             links[instance].Cut();
             await begin(leader);
-            await UntilAsync("another instance leads", () => terms.Last() is { Job.MayAct: true } last && last.Instance != instance);
+            await UntilAsync("another instance leads", () =>
+                terms.Last() is { Job.MayAct: true } last && last.Instance != instance
+            );
             await UntilAsync("the old service has ended", () => job.ExecuteTask!.IsCompleted);
-            RaftStoreException refused = await Assert.ThrowsAsync<RaftStoreException>(
-                () => cluster.CreateClient(options => options.Timeout = Eventually.Deadline).Txn().Fenced(job.Term.Fence).Put("late", "1").CommitAsync());
+            RaftStoreException refused = await Assert.ThrowsAsync<RaftStoreException>(() =>
+                cluster
+                    .CreateClient(options => options.Timeout = Eventually.Deadline)
+                    .Txn()
+                    .Fenced(job.Term.Fence)
+                    .Put("late", "1")
+                    .CommitAsync()
+            );
             Assert.Equal(RaftStoreErrorCode.FenceFailed, refused.Code);
             links[instance].Restore();
             await end(leader);
@@ -103,7 +127,12 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
     public async Task Service_Throws_IsLoggedAndRunsAgainInANewTerm(Type exception)
     {
         using IHost host = await StartAsync(
-            (job, stopping) => _jobs.Count == 1 ? throw (Exception)Activator.CreateInstance(exception, "no invoices")! : IdleAsync(job, stopping), Forever);
+            (job, stopping) =>
+                _jobs.Count == 1
+                    ? throw (Exception)Activator.CreateInstance(exception, "no invoices")!
+                    : IdleAsync(job, stopping),
+            Forever
+        );
 
         await UntilAsync("the service runs again", () => _jobs.Count == 2);
 
@@ -128,7 +157,12 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
     {
         FakeTimeProvider time = new();
         TaskCompletionSource stuck = new();
-        IHost host = await StartAsync((_, _) => stuck.Task, Forever, configure: options => options.TimeProvider = TimeProvider.System, time: time);
+        IHost host = await StartAsync(
+            (_, _) => stuck.Task,
+            Forever,
+            configure: options => options.TimeProvider = TimeProvider.System,
+            time: time
+        );
         LineLogger logs = host.Get<LineLogger>();
         await UntilAsync("the service runs", () => _jobs.Count == 1);
         using CancellationTokenSource shutdownTimeout = new();
@@ -154,22 +188,49 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
     public async Task Registration_Mistakes_FailAtStartupAndNameThemselves()
     {
         HostApplicationBuilder builder = Builder(connectionString: null);
-        IServiceCollection services = builder.Services.AddLeaderElectedHostedService<Job>("a", options => options.ClientKey = "archive");
+        IServiceCollection services = builder.Services.AddLeaderElectedHostedService<Job>("a", options =>
+            options.ClientKey = "archive"
+        );
 
-        Assert.Contains("Ttl", Assert.Throws<ArgumentException>(() => services.AddLeaderElectedHostedService<Job>("b", o => o.Ttl = TimeSpan.Zero)).Message);
-        Assert.Contains("'a'", Assert.Throws<ArgumentException>(() => services.AddLeaderElectedHostedService<Job>("a", o => o.ClientKey = "archive")).Message);
+        Assert.Contains(
+            "Ttl",
+            Assert
+                .Throws<ArgumentException>(() =>
+                    services.AddLeaderElectedHostedService<Job>("b", o => o.Ttl = TimeSpan.Zero)
+                )
+                .Message
+        );
+        Assert.Contains(
+            "'a'",
+            Assert
+                .Throws<ArgumentException>(() =>
+                    services.AddLeaderElectedHostedService<Job>("a", o => o.ClientKey = "archive")
+                )
+                .Message
+        );
         Assert.Contains("'archive'", (await Assert.ThrowsAsync<InvalidOperationException>(builder.StartAsync)).Message);
     }
 
-    private static Task IdleAsync(Job job, CancellationToken stopping) => new TaskCompletionSource().Task.WaitAsync(stopping);
+    private static Task IdleAsync(Job job, CancellationToken stopping) =>
+        new TaskCompletionSource().Task.WaitAsync(stopping);
 
     private Task<IHost> StartAsync(
-        Work work, TimeSpan ttl, string? connectionString = null, Action<RaftStoreClientOptions>? configure = null, TimeProvider? time = null)
+        Work work,
+        TimeSpan ttl,
+        string? connectionString = null,
+        Action<RaftStoreClientOptions>? configure = null,
+        TimeProvider? time = null
+    )
     {
         HostApplicationBuilder builder = Builder(connectionString ?? node.Cluster.ConnectionString);
         builder.AddRaftStoreClient("store", configure);
-        builder.Services.AddSingleton(work).AddSingleton(_jobs).AddSingleton(time ?? TimeProvider.System)
-            .AddLeaderElectedHostedService<Job>(_name, options => (options.Ttl, options.RetryDelay) = (ttl, TimeSpan.FromMilliseconds(10)));
+        builder
+            .Services.AddSingleton(work)
+            .AddSingleton(_jobs)
+            .AddSingleton(time ?? TimeProvider.System)
+            .AddLeaderElectedHostedService<Job>(_name, options =>
+                (options.Ttl, options.RetryDelay) = (ttl, TimeSpan.FromMilliseconds(10))
+            );
         return builder.StartAsync();
     }
 
@@ -179,7 +240,10 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
 
         public LeaderTerm Term => term;
 
-        /// <summary>What a careful service checks before it acts. <see cref="LeaderTerm.Lost"/> reads the clock, so a late timer does not matter.</summary>
+        /// <summary>
+        /// What a careful service checks before it acts. <see cref="LeaderTerm.Lost"/> reads the clock, so a late timer
+        /// does not matter.
+        /// </summary>
         public bool MayAct => !term.Lost.IsCancellationRequested && !_stopping.IsCancellationRequested;
 
         protected override Task ExecuteAsync(CancellationToken stoppingToken)
@@ -190,8 +254,12 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
         }
     }
 
-    /// <summary>A step is recorded only if the store accepts a fenced write, so only while the leadership is held.</summary>
-    private sealed class FencedSteps(IRaftStoreClient store, LeaderTerm term, ConcurrentQueue<string> steps) : IHostedLifecycleService, IAsyncDisposable
+    /// <summary>
+    /// A step is recorded only if the store accepts a fenced write, so only while the leadership is held.
+    /// </summary>
+    private sealed class FencedSteps(IRaftStoreClient store, LeaderTerm term, ConcurrentQueue<string> steps)
+        : IHostedLifecycleService,
+            IAsyncDisposable
     {
         public Task StartingAsync(CancellationToken cancellationToken) => RecordAsync("starting", cancellationToken);
 

@@ -10,11 +10,22 @@ public sealed class RestoreTests
     [Fact]
     public async Task Host_StoreIsRestored_ContinuesWithoutARestart()
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
-        HostApplicationBuilder builder = TestHosts.Builder(await cluster.AddUserAsync("app", "app-password", [""]) + ";Timeout=2m");
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(
+            new()
+            {
+                NodeCount = 1,
+                UseTls = true,
+                UseAuthentication = true,
+            }
+        );
+        HostApplicationBuilder builder = TestHosts.Builder(
+            await cluster.AddUserAsync("app", "app-password", [""]) + ";Timeout=2m"
+        );
         builder.AddRaftStoreClient("store");
         builder.Services.AddDataProtection().PersistKeysToRaftStore();
-        builder.Services.AddLeaderElectedHostedService<Announcer>("leader", options => options.Ttl = TimeSpan.FromHours(1));
+        builder.Services.AddLeaderElectedHostedService<Announcer>("leader", options =>
+            options.Ttl = TimeSpan.FromHours(1)
+        );
         using IHost host = await builder.StartAsync();
         IRaftStoreClient store = host.Get<IRaftStoreClient>();
         IDataProtector protector = host.Services.GetDataProtector("test");
@@ -33,28 +44,45 @@ public sealed class RestoreTests
 
         await cluster.RestoreAsync(backup);
 
-        Assert.Equal(RaftStoreErrorCode.Compacted, (await Assert.ThrowsAsync<RaftStoreException>(() => change.WaitAsync(Eventually.Deadline))).Code);
+        Assert.Equal(
+            RaftStoreErrorCode.Compacted,
+            (await Assert.ThrowsAsync<RaftStoreException>(() => change.WaitAsync(Eventually.Deadline))).Code
+        );
         Assert.True(await views.MoveNextAsync());
         Assert.Equal("old", views.Current.GetString("mode"));
         Assert.True(lease.Lost.IsCancellationRequested);
-        await Eventually.HoldsAsync("the service leads again", async () => await store.GetStringAsync("term") != firstTerm, host.Get<LineLogger>().ToString);
+        await Eventually.HoldsAsync(
+            "the service leads again",
+            async () => await store.GetStringAsync("term") != firstTerm,
+            host.Get<LineLogger>().ToString
+        );
         Assert.Equal("secret", protector.Unprotect(secret));
-        await Eventually.HoldsAsync("it is healthy", async () => (await host.Get<HealthCheckService>().CheckHealthAsync()).Status == HealthStatus.Healthy);
+        await Eventually.HoldsAsync("it is healthy", async () =>
+            (await host.Get<HealthCheckService>().CheckHealthAsync()).Status == HealthStatus.Healthy
+        );
         await host.StopAsync();
     }
 
     [Fact]
     public async Task Follow_UnrelatedClusterAndThenARestore_WaitsAndSaysWhy()
     {
-        RaftStoreTestClusterOptions secured = new() { NodeCount = 1, UseTls = true, UseAuthentication = true };
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(secured), unrelated = await RaftStoreTestCluster.StartAsync(secured);
+        RaftStoreTestClusterOptions secured = new()
+        {
+            NodeCount = 1,
+            UseTls = true,
+            UseAuthentication = true,
+        };
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(secured),
+            unrelated = await RaftStoreTestCluster.StartAsync(secured);
         await cluster.CreateClient(options => options.Timeout = Eventually.Deadline).PutAsync("mode", "old");
         RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
         HostApplicationBuilder builder = TestHosts.Builder(cluster.ConnectionString + ";Timeout=3s");
         builder.AddRaftStoreClient("store");
         using IHost host = await builder.StartAsync();
         IRaftStoreClient store = host.Get<IRaftStoreClient>();
-        await Eventually.HoldsAsync("the client connects", async () => await Record.ExceptionAsync(() => store.GetAsync("mode")) is null);
+        await Eventually.HoldsAsync("the client connects", async () =>
+            await Record.ExceptionAsync(() => store.GetAsync("mode")) is null
+        );
         await using IAsyncEnumerator<StoreView> views = store.FollowAsync("mode").GetAsyncEnumerator();
         Assert.True(await views.MoveNextAsync());
         await cluster.CreateClient(options => options.Timeout = Eventually.Deadline).PutAsync("mode", "lost");
@@ -64,8 +92,11 @@ public sealed class RestoreTests
         await cluster.RestoreAsync(await unrelated.SaveSnapshotAsync());
 
         await host.LoggedAsync("and keeps trying");
-        await Eventually.HoldsAsync("the health check names the cause", async () => (await host.Get<HealthCheckService>().CheckHealthAsync())
-            .Entries["raftstore"].Description!.Contains("was not restored from"));
+        await Eventually.HoldsAsync("the health check names the cause", async () =>
+            (await host.Get<HealthCheckService>().CheckHealthAsync())
+                .Entries["raftstore"]
+                .Description!.Contains("was not restored from")
+        );
         Assert.False(next.IsCompleted);
 
         await cluster.RestoreAsync(backup);

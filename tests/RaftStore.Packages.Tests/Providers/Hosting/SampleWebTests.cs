@@ -6,7 +6,9 @@ using RaftStore.Providers.Tests.Support;
 
 namespace RaftStore.Providers.Tests.Hosting;
 
-/// <summary>Two instances of the sample application on one store. Its own test, with Aspire, is too slow for every run.</summary>
+/// <summary>
+/// Two instances of the sample application on one store. Its own test, with Aspire, is too slow for every run.
+/// </summary>
 public sealed class SampleWebTests(SingleNode node) : IClassFixture<SingleNode>, IAsyncDisposable
 {
     private readonly SampleWeb _first = new(node.Cluster, "web-1");
@@ -25,7 +27,9 @@ public sealed class SampleWebTests(SingleNode node) : IClassFixture<SingleNode>,
 
         (await _first.CreateClient().PutAsync("/greeting/Bonjour", null)).EnsureSuccessStatusCode();
 
-        await Eventually.HoldsAsync("the other instance shows it", async () => (await _second.StatusAsync()).Greeting == "Bonjour");
+        await Eventually.HoldsAsync("the other instance shows it", async () =>
+            (await _second.StatusAsync()).Greeting == "Bonjour"
+        );
     }
 
     [Fact]
@@ -45,12 +49,18 @@ public sealed class SampleWebTests(SingleNode node) : IClassFixture<SingleNode>,
     [Fact]
     public async Task Job_ItsInstanceStops_MovesToTheOther()
     {
-        await Eventually.HoldsAsync("the only instance runs the job", async () => (await _first.StatusAsync()).JobRunsOn == "web-1");
-        await Eventually.HoldsAsync("the second is healthy", async () => (await _second.CreateClient().GetAsync("/health")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the only instance runs the job", async () =>
+            (await _first.StatusAsync()).JobRunsOn == "web-1"
+        );
+        await Eventually.HoldsAsync("the second is healthy", async () =>
+            (await _second.CreateClient().GetAsync("/health")).IsSuccessStatusCode
+        );
 
         await _first.DisposeAsync();
 
-        await Eventually.HoldsAsync("the second takes the job over", async () => (await _second.StatusAsync()).JobRunsOn == "web-2");
+        await Eventually.HoldsAsync("the second takes the job over", async () =>
+            (await _second.StatusAsync()).JobRunsOn == "web-2"
+        );
     }
 
     private sealed record Status(string Greeting, string? JobRunsOn);
@@ -64,9 +74,10 @@ public sealed class SampleWebTests(SingleNode node) : IClassFixture<SingleNode>,
             return (await client.GetFromJsonAsync<Status>("/"))!;
         }
 
-        protected override void ConfigureWebHost(IWebHostBuilder builder) => builder
-            .UseSetting("ConnectionStrings:store", cluster.ConnectionString)
-            .UseSetting("Instance", instance)
-            .ConfigureLogging(logging => logging.ClearProviders());
+        protected override void ConfigureWebHost(IWebHostBuilder builder) =>
+            builder
+                .UseSetting("ConnectionStrings:store", cluster.ConnectionString)
+                .UseSetting("Instance", instance)
+                .ConfigureLogging(logging => logging.ClearProviders());
     }
 }

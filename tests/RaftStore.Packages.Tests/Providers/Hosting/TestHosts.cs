@@ -16,8 +16,12 @@ internal static class TestHosts
     public static HostApplicationBuilder Builder(string? connectionString, params string[] settings)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.Configuration.AddCommandLine(connectionString is null ? settings : [$"ConnectionStrings:store={connectionString}", .. settings]);
-        builder.Services.AddSingleton<LineLogger>().AddSingleton<ILoggerProvider>(services => services.GetRequiredService<LineLogger>());
+        builder.Configuration.AddCommandLine(
+            connectionString is null ? settings : [$"ConnectionStrings:store={connectionString}", .. settings]
+        );
+        builder
+            .Services.AddSingleton<LineLogger>()
+            .AddSingleton<ILoggerProvider>(services => services.GetRequiredService<LineLogger>());
         return builder;
     }
 
@@ -46,11 +50,15 @@ internal static class TestHosts
 
     public static Task UntilAsync(string what, Func<bool> condition) => Eventually.HoldsAsync(what, () => condition());
 
-    /// <summary>Turns authentication on, and returns the connection string of an account that has one permission.</summary>
+    /// <summary>
+    /// Turns authentication on, and returns the connection string of an account that has one permission.
+    /// </summary>
     public static async Task<string> RestrictAsync(this RaftStoreTestCluster cluster, string prefix, string access)
     {
         AuthClient auth = cluster.CreateClient(options => options.Timeout = Eventually.Deadline).Auth;
-        await auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: prefix) { Access = access }] });
+        await auth.PutRoleAsync(
+            new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: prefix) { Access = access }] }
+        );
         await auth.PutUserAsync("root", "root-password", ["root"]);
         TokenInfo token = await auth.MakeTokenAsync("app", ["app"]);
         await auth.SwitchAsync(isOn: true);

@@ -3,16 +3,24 @@ using Medallion.Threading;
 
 namespace RaftStore.Providers.Tests.Locks;
 
-/// <summary>What users of the DistributedLock library expect of any provider. Running these tests against Redis too checks the tests themselves.</summary>
-/// <remarks>The behaviour is that of DistributedLock.Core 1.0.9 and DistributedLock.Redis 1.1.1. Source: https://github.com/madelson/DistributedLock, in
-/// <c>docs</c> and <c>src/DistributedLock.Tests/AbstractTestCases</c>.</remarks>
+/// <summary>
+/// What users of the DistributedLock library expect of any provider. Running these tests against Redis too checks the
+/// tests themselves.
+/// </summary>
+/// <remarks>
+/// The behaviour is that of DistributedLock.Core 1.0.9 and DistributedLock.Redis 1.1.1. Source:
+/// https://github.com/madelson/DistributedLock, in <c>docs</c> and <c>src/DistributedLock.Tests/AbstractTestCases</c>.
+/// </remarks>
 public abstract class LockContractTests
 {
     private static readonly TimeSpan ShortWait = TimeSpan.FromMilliseconds(100);
 
     public static TheoryData<LockKind> Kinds => [.. Enum.GetValues<LockKind>()];
 
-    /// <summary>Whether a holder that is cut off is told before its lock can expire. Otherwise two processes may both believe that they hold it.</summary>
+    /// <summary>
+    /// Whether a holder that is cut off is told before its lock can expire. Otherwise two processes may both believe
+    /// that they hold it.
+    /// </summary>
     protected abstract bool ReportsLossBeforeTakeover { get; }
 
     /// <summary>Creates a provider with its own connection. All providers of one test share their locks.</summary>
@@ -60,10 +68,23 @@ public abstract class LockContractTests
     {
         IDistributedLock job = (await ConnectAsync(kind)).CreateLock("job");
 
-        foreach (TimeSpan timeout in new[] { TimeSpan.FromMilliseconds(-2), TimeSpan.FromMilliseconds(int.MaxValue + 1L), TimeSpan.MaxValue })
+        foreach (
+            TimeSpan timeout in new[]
+            {
+                TimeSpan.FromMilliseconds(-2),
+                TimeSpan.FromMilliseconds(int.MaxValue + 1L),
+                TimeSpan.MaxValue,
+            }
+        )
         {
-            Assert.Throws<ArgumentOutOfRangeException>("timeout", () => { _ = job.TryAcquireAsync(timeout).AsTask(); });
-            Assert.Throws<ArgumentOutOfRangeException>("timeout", () => { _ = job.AcquireAsync(timeout).AsTask(); });
+            Assert.Throws<ArgumentOutOfRangeException>("timeout", () =>
+            {
+                _ = job.TryAcquireAsync(timeout).AsTask();
+            });
+            Assert.Throws<ArgumentOutOfRangeException>("timeout", () =>
+            {
+                _ = job.AcquireAsync(timeout).AsTask();
+            });
             Assert.Throws<ArgumentOutOfRangeException>("timeout", () => job.TryAcquire(timeout));
             Assert.Throws<ArgumentOutOfRangeException>("timeout", () => job.Acquire(timeout));
         }
@@ -101,12 +122,16 @@ public abstract class LockContractTests
     public async Task Cancellation_BeforeOrDuringTheWait_ThrowsAndLeavesTheLockFree(LockKind kind)
     {
         IDistributedLock job = (await ConnectAsync(kind)).CreateLock("job");
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await job.TryAcquireAsync(default, new CancellationToken(canceled: true)));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
+            await job.TryAcquireAsync(default, new CancellationToken(canceled: true))
+        );
 
         await using (await job.AcquireAsync(Eventually.Deadline))
         {
             using CancellationTokenSource cancel = new(ShortWait);
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await job.AcquireAsync(null, cancel.Token));
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
+                await job.AcquireAsync(null, cancel.Token)
+            );
         }
 
         await using IDistributedSynchronizationHandle next = await job.AcquireAsync(Eventually.Deadline);
@@ -124,7 +149,9 @@ public abstract class LockContractTests
             {
                 Assert.Null(job.TryAcquire());
                 Assert.Throws<TimeoutException>(() => job.Acquire(ShortWait));
-                Assert.ThrowsAny<OperationCanceledException>(() => job.Acquire(null, new CancellationToken(canceled: true)));
+                Assert.ThrowsAny<OperationCanceledException>(() =>
+                    job.Acquire(null, new CancellationToken(canceled: true))
+                );
             }
 
             using IDistributedSynchronizationHandle? again = job.TryAcquire();
@@ -159,12 +186,37 @@ public abstract class LockContractTests
         string tooLong = new('x', 5000);
         string[] names =
         [
-            "", " ", ".", "..", "a", "A", "a/b", "a%2Fb", "a//b", "a/../b", "a/.", "a\\..\\b", "%2E%2E", "b", "/", "a\0", "a\r\nb", "a=1?b#c", "ü😀",
-            "a/r", "a/w", "a/w/b", "a%252Fb",
-            tooLong[..1024], tooLong + "1", tooLong + "2",
+            "",
+            " ",
+            ".",
+            "..",
+            "a",
+            "A",
+            "a/b",
+            "a%2Fb",
+            "a//b",
+            "a/../b",
+            "a/.",
+            "a\\..\\b",
+            "%2E%2E",
+            "b",
+            "/",
+            "a\0",
+            "a\r\nb",
+            "a=1?b#c",
+            "ü😀",
+            "a/r",
+            "a/w",
+            "a/w/b",
+            "a%252Fb",
+            tooLong[..1024],
+            tooLong + "1",
+            tooLong + "2",
         ];
 
-        IDistributedSynchronizationHandle?[] held = await Task.WhenAll(names.Select(name => provider.TryAcquireLockAsync(name).AsTask()));
+        IDistributedSynchronizationHandle?[] held = await Task.WhenAll(
+            names.Select(name => provider.TryAcquireLockAsync(name).AsTask())
+        );
 
         Assert.All(held, Assert.NotNull);
         Assert.All(await Task.WhenAll(names.Select(name => provider.TryAcquireLockAsync(name).AsTask())), Assert.Null);
@@ -207,7 +259,10 @@ public abstract class LockContractTests
     [MemberData(nameof(Kinds))]
     public async Task Timeout_ShorterThanARequest_AcquiresWhatIsFree(LockKind kind)
     {
-        await using IDistributedSynchronizationHandle held = await (await ConnectAsync(kind)).AcquireLockAsync("job", TimeSpan.FromMilliseconds(1));
+        await using IDistributedSynchronizationHandle held = await (await ConnectAsync(kind)).AcquireLockAsync(
+            "job",
+            TimeSpan.FromMilliseconds(1)
+        );
 
         Assert.False(held.HandleLostToken.IsCancellationRequested);
     }
@@ -221,7 +276,9 @@ public abstract class LockContractTests
         IDistributedSemaphore[] pools = [await SemaphoreAsync(maxCount), await SemaphoreAsync(maxCount)];
         Assert.Equal(("pool", maxCount), (pools[0].Name, pools[0].MaxCount));
 
-        IDistributedSynchronizationHandle?[] held = await Concurrently.RunAsync(30, i => pools[i % 2].TryAcquireAsync().AsTask());
+        IDistributedSynchronizationHandle?[] held = await Concurrently.RunAsync(30, i =>
+            pools[i % 2].TryAcquireAsync().AsTask()
+        );
 
         Assert.Equal(expected, held.Count(handle => handle is not null));
         await held.First(handle => handle is not null)!.DisposeAsync();
@@ -245,7 +302,10 @@ public abstract class LockContractTests
     [Fact]
     public async Task ReaderWriterLock_Readers_ShareItAndExcludeAWriterUntilTheLastLeaves()
     {
-        (IDistributedReaderWriterLock mine, IDistributedReaderWriterLock theirs) = (await ReaderWriterLockAsync(), await ReaderWriterLockAsync());
+        (IDistributedReaderWriterLock mine, IDistributedReaderWriterLock theirs) = (
+            await ReaderWriterLockAsync(),
+            await ReaderWriterLockAsync()
+        );
         IDistributedSynchronizationHandle first = await mine.AcquireReadLockAsync(TimeSpan.Zero);
         Assert.Null(await theirs.TryAcquireWriteLockAsync());
         IDistributedSynchronizationHandle second = await theirs.AcquireReadLockAsync(TimeSpan.Zero);
@@ -257,7 +317,10 @@ public abstract class LockContractTests
         await using IDistributedSynchronizationHandle writer = await theirs.AcquireWriteLockAsync(Eventually.Deadline);
         Assert.Null(await mine.TryAcquireReadLockAsync());
         await Assert.ThrowsAsync<TimeoutException>(async () => await mine.AcquireReadLockAsync(ShortWait));
-        Assert.Throws<ArgumentOutOfRangeException>("timeout", () => { _ = mine.AcquireReadLockAsync(TimeSpan.FromSeconds(-2)).AsTask(); });
+        Assert.Throws<ArgumentOutOfRangeException>("timeout", () =>
+        {
+            _ = mine.AcquireReadLockAsync(TimeSpan.FromSeconds(-2)).AsTask();
+        });
     }
 
     [Theory]
@@ -265,10 +328,15 @@ public abstract class LockContractTests
     [InlineData(true)]
     public async Task ReaderWriterLock_WaitingWriter_BlocksLaterReadersUntilItIsDoneOrCancelled(bool isCancelled)
     {
-        (IDistributedReaderWriterLock mine, IDistributedReaderWriterLock theirs) = (await ReaderWriterLockAsync(), await ReaderWriterLockAsync());
+        (IDistributedReaderWriterLock mine, IDistributedReaderWriterLock theirs) = (
+            await ReaderWriterLockAsync(),
+            await ReaderWriterLockAsync()
+        );
         await using IDistributedSynchronizationHandle first = await mine.AcquireReadLockAsync();
         using CancellationTokenSource cancel = new();
-        Task<IDistributedSynchronizationHandle> writer = theirs.AcquireWriteLockAsync(Eventually.Deadline, cancel.Token).AsTask();
+        Task<IDistributedSynchronizationHandle> writer = theirs
+            .AcquireWriteLockAsync(Eventually.Deadline, cancel.Token)
+            .AsTask();
         await Eventually.HoldsAsync("readers are refused", async () =>
         {
             await using IDistributedSynchronizationHandle? reader = await mine.TryAcquireReadLockAsync();

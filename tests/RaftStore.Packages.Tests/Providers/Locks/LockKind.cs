@@ -18,9 +18,10 @@ internal static class LockKinds
 
     private sealed class AdaptedProvider(IDistributedLockProvider provider, LockKind kind) : IDistributedLockProvider
     {
-        public IDistributedLock CreateLock(string name) => kind == LockKind.SemaphoreOfOne
-            ? new SemaphoreLock(((IDistributedSemaphoreProvider)provider).CreateSemaphore(name, 1))
-            : new WriteLock(((IDistributedReaderWriterLockProvider)provider).CreateReaderWriterLock(name));
+        public IDistributedLock CreateLock(string name) =>
+            kind == LockKind.SemaphoreOfOne
+                ? new SemaphoreLock(((IDistributedSemaphoreProvider)provider).CreateSemaphore(name, 1))
+                : new WriteLock(((IDistributedReaderWriterLockProvider)provider).CreateReaderWriterLock(name));
     }
 
     private sealed class SemaphoreLock(IDistributedSemaphore inner) : IDistributedLock
@@ -33,11 +34,15 @@ internal static class LockKinds
         public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
             inner.Acquire(timeout, cancellationToken);
 
-        public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-            inner.TryAcquireAsync(timeout, cancellationToken);
+        public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
+            TimeSpan timeout,
+            CancellationToken cancellationToken
+        ) => inner.TryAcquireAsync(timeout, cancellationToken);
 
-        public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-            inner.AcquireAsync(timeout, cancellationToken);
+        public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
+            TimeSpan? timeout,
+            CancellationToken cancellationToken
+        ) => inner.AcquireAsync(timeout, cancellationToken);
     }
 
     private sealed class WriteLock(IDistributedReaderWriterLock inner) : IDistributedLock
@@ -50,10 +55,14 @@ internal static class LockKinds
         public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
             inner.AcquireWriteLock(timeout, cancellationToken);
 
-        public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-            inner.TryAcquireWriteLockAsync(timeout, cancellationToken);
+        public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
+            TimeSpan timeout,
+            CancellationToken cancellationToken
+        ) => inner.TryAcquireWriteLockAsync(timeout, cancellationToken);
 
-        public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-            inner.AcquireWriteLockAsync(timeout, cancellationToken);
+        public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
+            TimeSpan? timeout,
+            CancellationToken cancellationToken
+        ) => inner.AcquireWriteLockAsync(timeout, cancellationToken);
     }
 }

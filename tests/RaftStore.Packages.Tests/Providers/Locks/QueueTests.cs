@@ -47,8 +47,10 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         IDistributedSynchronizationHandle first = await table.AcquireWriteLockAsync();
         Task<IDistributedSynchronizationHandle>[] waiters =
         [
-            await QueueAsync(() => table.AcquireReadLockAsync()), await QueueAsync(() => table.AcquireReadLockAsync()),
-            await QueueAsync(() => table.AcquireWriteLockAsync()), await QueueAsync(() => table.AcquireReadLockAsync()),
+            await QueueAsync(() => table.AcquireReadLockAsync()),
+            await QueueAsync(() => table.AcquireReadLockAsync()),
+            await QueueAsync(() => table.AcquireWriteLockAsync()),
+            await QueueAsync(() => table.AcquireReadLockAsync()),
         ];
 
         await first.DisposeAsync();
@@ -92,13 +94,17 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         for (int delayMs = 0; delayMs < 20; delayMs++)
         {
             using CancellationTokenSource cancel = new(delayMs);
-            OperationCanceledException error = await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await pool.AcquireAsync(null, cancel.Token));
+            OperationCanceledException error = await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
+                await pool.AcquireAsync(null, cancel.Token)
+            );
             Assert.Equal(cancel.Token, error.CancellationToken);
         }
 
         Assert.Null(await pool.TryAcquireAsync(ShortWait));
         await AwaitKeysAsync(1);
-        await Eventually.HoldsAsync("the leases are revoked", async () => (await node.Client.Leases.ListAsync()).All(lease => before.Contains(lease.Id)));
+        await Eventually.HoldsAsync("the leases are revoked", async () =>
+            (await node.Client.Leases.ListAsync()).All(lease => before.Contains(lease.Id))
+        );
     }
 
     [Fact]
@@ -123,8 +129,9 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
     {
         RaftStoreTestLink link = node.Cluster.CreateLink();
         IDistributedSynchronizationHandle held = await Provider().AcquireSemaphoreAsync("pool", 1);
-        Task<IDistributedSynchronizationHandle> waiter =
-            await QueueAsync(() => Provider(node.Cluster.CreateClient(link.Attach)).AcquireSemaphoreAsync("pool", 1));
+        Task<IDistributedSynchronizationHandle> waiter = await QueueAsync(() =>
+            Provider(node.Cluster.CreateClient(link.Attach)).AcquireSemaphoreAsync("pool", 1)
+        );
         long joined = await node.Client.GetRevisionAsync();
 
         link.Cut();
@@ -145,7 +152,8 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         counting.Inner = node.Client;
         counting.CompactedMethod = nameof(client.CountAsync);
 
-        await using IDistributedSynchronizationHandle held = await Provider(client).AcquireSemaphoreAsync("pool", 1, TimeSpan.FromTicks(1));
+        await using IDistributedSynchronizationHandle held = await Provider(client)
+            .AcquireSemaphoreAsync("pool", 1, TimeSpan.FromTicks(1));
 
         Assert.Equal(1, counting.Count(nameof(client.CountAsync)));
     }
@@ -168,7 +176,9 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
     [Fact]
     public async Task Handles_OfAScopedClientThatMayUseOnlyItsPrefix_FenceWritesWhileHeld()
     {
-        await using RaftStoreClient client = new(await node.Cluster.AddUserAsync("queues", "queues-password", [_prefix]) + ";Timeout=2m");
+        await using RaftStoreClient client = new(
+            await node.Cluster.AddUserAsync("queues", "queues-password", [_prefix]) + ";Timeout=2m"
+        );
         IRaftStoreClient scoped = client.WithPrefix(_prefix);
         RaftStoreDistributedLockProvider provider = new(scoped, new() { Ttl = Eventually.Deadline });
         IDistributedLockUpgradeableHandle upgraded = await provider.AcquireUpgradeableReadLockAsync("a");
@@ -179,8 +189,11 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         await first.DisposeAsync();
         IDistributedSynchronizationHandle[] handles =
         [
-            upgraded, await provider.AcquireLockAsync("a"), await provider.AcquireSemaphoreAsync("a", 2, TimeSpan.Zero),
-            await reader, await provider.AcquireWriteLockAsync(new string('ü', 230)),
+            upgraded,
+            await provider.AcquireLockAsync("a"),
+            await provider.AcquireSemaphoreAsync("a", 2, TimeSpan.Zero),
+            await reader,
+            await provider.AcquireWriteLockAsync(new string('ü', 230)),
         ];
 
         foreach (IDistributedSynchronizationHandle held in handles)
@@ -188,17 +201,21 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
             PutOptions fenced = new() { Fence = held.GetFence() };
             await scoped.PutAsync("state", "1", fenced);
             await held.DisposeAsync();
-            RaftStoreException late = await Assert.ThrowsAsync<RaftStoreException>(() => scoped.PutAsync("state", "2", fenced));
+            RaftStoreException late = await Assert.ThrowsAsync<RaftStoreException>(() =>
+                scoped.PutAsync("state", "2", fenced)
+            );
             Assert.Equal(RaftStoreErrorCode.FenceFailed, late.Code);
         }
 
-        RaftStoreException denied = await Assert.ThrowsAsync<RaftStoreException>(
-            async () => await new RaftStoreDistributedLockProvider(client).AcquireSemaphoreAsync("a", 1));
+        RaftStoreException denied = await Assert.ThrowsAsync<RaftStoreException>(async () =>
+            await new RaftStoreDistributedLockProvider(client).AcquireSemaphoreAsync("a", 1)
+        );
         Assert.Equal(RaftStoreErrorCode.Forbidden, denied.Code);
     }
 
-    // Redis has no upgradeable lock. This is the behaviour of DistributedLock.SqlServer, as DistributedUpgradeableReaderWriterLockCoreTestCases checks it
-    // for DistributedLock.Core 1.0.9: https://github.com/madelson/DistributedLock.
+    // Redis has no upgradeable lock. This is the behaviour of DistributedLock.SqlServer, as
+    // DistributedUpgradeableReaderWriterLockCoreTestCases checks it for DistributedLock.Core 1.0.9:
+    // https://github.com/madelson/DistributedLock.
     [Fact]
     public async Task UpgradeableReadLock_BeforeAndAfterItsUpgrade_AdmitsReadersAndThenNobody()
     {
@@ -211,16 +228,27 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         Assert.False(await held.TryUpgradeToWriteLockAsync());
         await Assert.ThrowsAsync<TimeoutException>(async () => await held.UpgradeToWriteLockAsync(ShortWait));
         using CancellationTokenSource cancel = new(ShortWait);
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await held.UpgradeToWriteLockAsync(null, cancel.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
+            await held.UpgradeToWriteLockAsync(null, cancel.Token)
+        );
         await (await table.AcquireReadLockAsync(Eventually.Deadline)).DisposeAsync();
         await reader.DisposeAsync();
         await BlockedContext.RunAsync(() => Assert.True(held.TryUpgradeToWriteLock()));
 
         Assert.Null(await table.TryAcquireReadLockAsync());
-        Assert.Throws<ArgumentOutOfRangeException>("timeout", () => { _ = held.UpgradeToWriteLockAsync(TimeSpan.FromSeconds(-2)).AsTask(); });
-        Assert.Throws<InvalidOperationException>(() => { _ = held.TryUpgradeToWriteLockAsync().AsTask(); });
+        Assert.Throws<ArgumentOutOfRangeException>("timeout", () =>
+        {
+            _ = held.UpgradeToWriteLockAsync(TimeSpan.FromSeconds(-2)).AsTask();
+        });
+        Assert.Throws<InvalidOperationException>(() =>
+        {
+            _ = held.TryUpgradeToWriteLockAsync().AsTask();
+        });
         await held.DisposeAsync();
-        Assert.Throws<ObjectDisposedException>(() => { _ = held.UpgradeToWriteLockAsync().AsTask(); });
+        Assert.Throws<ObjectDisposedException>(() =>
+        {
+            _ = held.UpgradeToWriteLockAsync().AsTask();
+        });
         await AwaitKeysAsync(0);
     }
 
@@ -231,7 +259,9 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         IDistributedLockUpgradeableHandle held = await table.AcquireUpgradeableReadLockAsync();
         IDistributedSynchronizationHandle early = await table.AcquireReadLockAsync();
         using CancellationTokenSource cancel = new();
-        Task<IDistributedSynchronizationHandle> writer = await QueueAsync(() => table.AcquireWriteLockAsync(null, cancel.Token));
+        Task<IDistributedSynchronizationHandle> writer = await QueueAsync(() =>
+            table.AcquireWriteLockAsync(null, cancel.Token)
+        );
         Task<IDistributedSynchronizationHandle> late = await QueueAsync(() => table.AcquireReadLockAsync());
         Task<bool> upgrade = await QueueAsync(() => held.TryUpgradeToWriteLockAsync(Eventually.Deadline));
 
@@ -258,7 +288,10 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
 
         await node.Client.Leases.RevokeAsync(lease);
 
-        Assert.Equal(RaftStoreErrorCode.FenceFailed, (await Assert.ThrowsAsync<RaftStoreException>(() => upgrade)).Code);
+        Assert.Equal(
+            RaftStoreErrorCode.FenceFailed,
+            (await Assert.ThrowsAsync<RaftStoreException>(() => upgrade)).Code
+        );
     }
 
     /// <summary>The TTL exceeds the tests' deadline, so a key that is left behind fails the test.</summary>
@@ -266,7 +299,9 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         new(client ?? node.Client, new() { KeyPrefix = _prefix, Ttl = Eventually.Deadline * 2 });
 
     private Task AwaitKeysAsync(long count) =>
-        Eventually.HoldsAsync($"there are {count} keys", async () => await node.Client.CountAsync(KeyRange.Prefix(_prefix)) == count);
+        Eventually.HoldsAsync($"there are {count} keys", async () =>
+            await node.Client.CountAsync(KeyRange.Prefix(_prefix)) == count
+        );
 
     /// <summary>Starts a call, and returns its task once the call has joined the queue.</summary>
     private async Task<Task<T>> QueueAsync<T>(Func<ValueTask<T>> acquire)

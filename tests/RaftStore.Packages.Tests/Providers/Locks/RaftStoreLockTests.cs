@@ -27,13 +27,17 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
         await using RaftStoreDistributedLockHandle old = await holder.CreateLock("fenced").AcquireAsync();
 
         link.Cut();
-        await using RaftStoreDistributedLockHandle next = await Provider().CreateLock("fenced").AcquireAsync(Eventually.Deadline);
+        await using RaftStoreDistributedLockHandle next = await Provider()
+            .CreateLock("fenced")
+            .AcquireAsync(Eventually.Deadline);
         await node.Client.Txn().Fenced(next.Fence).Put("state", "new").CommitAsync();
         link.Restore();
 
         Assert.True(old.HandleLostToken.IsCancellationRequested);
         Assert.True(next.FencingToken > old.FencingToken);
-        RaftStoreException refused = await Assert.ThrowsAsync<RaftStoreException>(() => client.Txn().Fenced(old.Fence).Put("state", "old").CommitAsync());
+        RaftStoreException refused = await Assert.ThrowsAsync<RaftStoreException>(() =>
+            client.Txn().Fenced(old.Fence).Put("state", "old").CommitAsync()
+        );
         Assert.Equal(RaftStoreErrorCode.FenceFailed, refused.Code);
         await old.DisposeAsync();
         Assert.Null(await Provider().CreateLock("fenced").TryAcquireAsync());
@@ -55,7 +59,9 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
         }
 
         await hashed.DisposeAsync();
-        await Assert.ThrowsAsync<RaftStoreException>(() => node.Client.PutAsync("unusual", "2", new PutOptions { Fence = hashed.Fence }));
+        await Assert.ThrowsAsync<RaftStoreException>(() =>
+            node.Client.PutAsync("unusual", "2", new PutOptions { Fence = hashed.Fence })
+        );
     }
 
     [Fact]
@@ -63,7 +69,10 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
     {
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync();
         RaftStoreClient client = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
-        RaftStoreDistributedLock job = new RaftStoreDistributedLockProvider(client, new() { Ttl = Eventually.Deadline * 2 }).CreateLock("job");
+        RaftStoreDistributedLock job = new RaftStoreDistributedLockProvider(
+            client,
+            new() { Ttl = Eventually.Deadline * 2 }
+        ).CreateLock("job");
         RaftStoreDistributedLockHandle held = await job.AcquireAsync();
         Task<RaftStoreDistributedLockHandle> waiter = job.AcquireAsync(Eventually.Deadline).AsTask();
 
@@ -80,7 +89,9 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
     public async Task ClientDisposed_WhileHeld_ReportsTheLossToACallbackThatDisposesOfTheHandle()
     {
         RaftStoreClient client = node.Cluster.CreateClient();
-        RaftStoreDistributedLockHandle held = await new RaftStoreDistributedLockProvider(client).CreateLock("disposed").AcquireAsync();
+        RaftStoreDistributedLockHandle held = await new RaftStoreDistributedLockProvider(client)
+            .CreateLock("disposed")
+            .AcquireAsync();
         TaskCompletionSource handled = new(TaskCreationOptions.RunContinuationsAsynchronously);
         held.HandleLostToken.Register(() =>
         {
@@ -96,16 +107,26 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
     [Fact]
     public async Task AddRaftStoreDistributedLock_WithAKeyedClientAndAPrefix_TakesTheClientsLock()
     {
-        await using ServiceProvider services = new ServiceCollection().AddKeyedSingleton<IRaftStoreClient>("locks", node.Client)
-            .AddRaftStoreDistributedLock(options => (options.ClientKey, options.KeyPrefix) = ("locks", "app/")).BuildServiceProvider();
+        await using ServiceProvider services = new ServiceCollection()
+            .AddKeyedSingleton<IRaftStoreClient>("locks", node.Client)
+            .AddRaftStoreDistributedLock(options => (options.ClientKey, options.KeyPrefix) = ("locks", "app/"))
+            .BuildServiceProvider();
 
-        await using IDistributedSynchronizationHandle held = await services.GetRequiredService<IDistributedLockProvider>().AcquireLockAsync("job");
+        await using IDistributedSynchronizationHandle held = await services
+            .GetRequiredService<IDistributedLockProvider>()
+            .AcquireLockAsync("job");
 
         Assert.Equal("app/job", Assert.IsType<RaftStoreDistributedLockHandle>(held).Fence.Lock);
         Assert.Null(await node.Client.Locks.TryAcquireAsync("app/job"));
         Type[] others =
-            [typeof(IDistributedSemaphoreProvider), typeof(IDistributedReaderWriterLockProvider), typeof(IDistributedUpgradeableReaderWriterLockProvider)];
-        Assert.All(others, type => Assert.Same(services.GetRequiredService<IDistributedLockProvider>(), services.GetService(type)));
+        [
+            typeof(IDistributedSemaphoreProvider),
+            typeof(IDistributedReaderWriterLockProvider),
+            typeof(IDistributedUpgradeableReaderWriterLockProvider),
+        ];
+        Assert.All(others, type =>
+            Assert.Same(services.GetRequiredService<IDistributedLockProvider>(), services.GetService(type))
+        );
     }
 
     [Theory]
@@ -114,21 +135,32 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
     [InlineData("Owner", 1000, "", 901)]
     public void Options_Invalid_FailAtStartupByName(string option, int ttlMs, string prefix, int ownerBytes)
     {
-        using ServiceProvider services = new ServiceCollection().AddRaftStoreDistributedLock(
-            options => (options.Ttl, options.KeyPrefix, options.Owner) = (TimeSpan.FromMilliseconds(ttlMs), prefix, new('x', ownerBytes)))
+        using ServiceProvider services = new ServiceCollection()
+            .AddRaftStoreDistributedLock(options =>
+                (options.Ttl, options.KeyPrefix, options.Owner) = (
+                    TimeSpan.FromMilliseconds(ttlMs),
+                    prefix,
+                    new('x', ownerBytes)
+                )
+            )
             .BuildServiceProvider();
 
-        Exception error = Assert.Throws<OptionsValidationException>(services.GetRequiredService<IStartupValidator>().Validate);
+        Exception error = Assert.Throws<OptionsValidationException>(
+            services.GetRequiredService<IStartupValidator>().Validate
+        );
 
         Assert.StartsWith($"RaftStoreDistributedLockOptions.{option} ", error.Message);
     }
 
-    protected override Task<IDistributedLockProvider> ConnectAsync() => Task.FromResult<IDistributedLockProvider>(Provider());
+    protected override Task<IDistributedLockProvider> ConnectAsync() =>
+        Task.FromResult<IDistributedLockProvider>(Provider());
 
     protected override Task<(IDistributedLockProvider Provider, Action Cut)> ConnectThroughLinkAsync(TimeSpan ttl)
     {
         (RaftStoreClient client, RaftStoreTestLink link) = ConnectThroughLink();
-        return Task.FromResult<(IDistributedLockProvider, Action)>((new RaftStoreDistributedLockProvider(client, new() { Ttl = ttl }), link.Cut));
+        return Task.FromResult<(IDistributedLockProvider, Action)>(
+            (new RaftStoreDistributedLockProvider(client, new() { Ttl = ttl }), link.Cut)
+        );
     }
 
     /// <summary>The TTL exceeds the tests' deadline, so a lock that is left behind fails the test.</summary>

@@ -13,7 +13,9 @@ public sealed class RedisLockContractTests : LockContractTests, IAsyncLifetime
     private readonly Stack<IDisposable> _resources = new();
     private RedisServer _redis = null!;
 
-    /// <summary>This provider gives up only after the lock's whole TTL has passed, so a rival can already hold the lock.</summary>
+    /// <summary>
+    /// This provider gives up only after the lock's whole TTL has passed, so a rival can already hold the lock.
+    /// </summary>
     protected override bool ReportsLossBeforeTakeover => false;
 
     public async ValueTask InitializeAsync() => _resources.Push(_redis = await RedisServer.StartAsync());
@@ -28,7 +30,8 @@ public sealed class RedisLockContractTests : LockContractTests, IAsyncLifetime
         return ValueTask.CompletedTask;
     }
 
-    protected override Task<IDistributedLockProvider> ConnectAsync() => ConnectAsync(_redis.ConnectionString, TimeSpan.FromMinutes(10));
+    protected override Task<IDistributedLockProvider> ConnectAsync() =>
+        ConnectAsync(_redis.ConnectionString, TimeSpan.FromMinutes(10));
 
     protected override async Task<(IDistributedLockProvider Provider, Action Cut)> ConnectThroughLinkAsync(TimeSpan ttl)
     {
@@ -40,10 +43,13 @@ public sealed class RedisLockContractTests : LockContractTests, IAsyncLifetime
 
     private async Task<IDistributedLockProvider> ConnectAsync(string address, TimeSpan ttl)
     {
-        ConnectionMultiplexer connection = await ConnectionMultiplexer.ConnectAsync($"{address},connectTimeout=60000,syncTimeout=60000");
+        ConnectionMultiplexer connection = await ConnectionMultiplexer.ConnectAsync(
+            $"{address},connectTimeout=60000,syncTimeout=60000"
+        );
         _resources.Push(new Disconnect(connection));
-        return new RedisDistributedSynchronizationProvider(
-            connection.GetDatabase(), options => options.Expiry(ttl).BusyWaitSleepTime(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(30)));
+        return new RedisDistributedSynchronizationProvider(connection.GetDatabase(), options =>
+            options.Expiry(ttl).BusyWaitSleepTime(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(30))
+        );
     }
 
     /// <summary>Closes a connection without waiting for responses, which never come after a cut.</summary>

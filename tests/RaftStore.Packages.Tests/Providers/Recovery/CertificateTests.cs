@@ -9,7 +9,9 @@ using RaftStore.Providers.Tests.Support;
 namespace RaftStore.Providers.Tests.Recovery;
 
 /// <summary>Certificates that change or are wrong, in a running host.</summary>
-/// <remarks>New connections use the current files, as in NATS.Net (https://github.com/nats-io/nats.net/issues/285).</remarks>
+/// <remarks>
+/// New connections use the current files, as in NATS.Net (https://github.com/nats-io/nats.net/issues/285).
+/// </remarks>
 public sealed class CertificateTests(SingleNode node) : IDisposable
 {
     private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
@@ -28,9 +30,14 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
     [InlineData(false)]
     public async Task Certificates_ReplacedWithTheirCa_NameTheRefusalAndThenEverythingResumes(bool usesHttp2)
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, RequireClientCertificates = true });
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(
+            new() { NodeCount = 1, RequireClientCertificates = true }
+        );
         Mount(cluster.Certificates!.Issue("web"));
-        HostApplicationBuilder builder = TestHosts.Builder(ConnectionString(cluster), $"RaftStore:Client:UseHttp2={usesHttp2}");
+        HostApplicationBuilder builder = TestHosts.Builder(
+            ConnectionString(cluster),
+            $"RaftStore:Client:UseHttp2={usesHttp2}"
+        );
         builder.Configuration.AddRaftStore("store", _prefix);
         builder.AddRaftStoreClient("store", options => options.Timeout = TimeSpan.FromSeconds(1));
         using IHost host = await builder.StartAsync();
@@ -41,7 +48,10 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         cluster.Certificates.ReplaceCa();
         await cluster.Nodes[0].RestartAsync();
 
-        RaftStoreException error = await FailsAsync(() => store.PutAsync(_prefix + "Mode", "refused"), "refuses the client certificate CN=web");
+        RaftStoreException error = await FailsAsync(
+            () => store.PutAsync(_prefix + "Mode", "refused"),
+            "refuses the client certificate CN=web"
+        );
         Assert.True(!usesHttp2 || error.Outcome == WriteOutcome.NotApplied, error.Message);
         await host.LoggedAsync("refuses the client certificate CN=web");
         Mount(cluster.Certificates.Issue("web"));
@@ -57,7 +67,9 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         await node.Cluster.AddUserAsync(writer, "unused", [_prefix]);
         Mount(Ca.Issue(reader));
         await using RaftStoreClient store = new(ConnectionString(node.Cluster) + ";Timeout=2m");
-        await using IAsyncEnumerator<WatchUpdate> watch = store.WatchAsync(KeyRange.Prefix(_prefix + "a/")).GetAsyncEnumerator();
+        await using IAsyncEnumerator<WatchUpdate> watch = store
+            .WatchAsync(KeyRange.Prefix(_prefix + "a/"))
+            .GetAsyncEnumerator();
         await store.PutAsync(_prefix + "a/k", "1");
         Assert.True(await watch.MoveNextAsync());
         Assert.True((await Assert.ThrowsAsync<RaftStoreException>(() => store.PutAsync(_prefix + "b", "1"))).IsDenied);
@@ -81,17 +93,22 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         IRaftStoreClient store = host.Get<IRaftStoreClient>();
         (string certificate, string key) = Ca.Issue("root");
 
-        Mount(fault switch
-        {
-            "half written" => (certificate[..200], key),
-            "mismatched" => (certificate, Ca.Issue("root").Key),
-            _ => Ca.Issue("root", notBefore: Now.AddDays(1)),
-        });
+        Mount(
+            fault switch
+            {
+                "half written" => (certificate[..200], key),
+                "mismatched" => (certificate, Ca.Issue("root").Key),
+                _ => Ca.Issue("root", notBefore: Now.AddDays(1)),
+            }
+        );
 
         // Each refusal makes the client read the files at once.
         for (int i = 0; i < 3; i++)
         {
-            Assert.Equal(RaftStoreErrorCode.Forbidden, (await Assert.ThrowsAsync<RaftStoreException>(() => store.GetAsync("other"))).Code);
+            Assert.Equal(
+                RaftStoreErrorCode.Forbidden,
+                (await Assert.ThrowsAsync<RaftStoreException>(() => store.GetAsync("other"))).Code
+            );
             await store.PutAsync(_prefix + "k", "v");
         }
 
@@ -110,7 +127,10 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         Assert.Equal(WriteOutcome.NotApplied, (await FailsAsync(() => store.PutAsync(_prefix, "v"), expected)).Outcome);
         await host.LoggedAsync(expected);
         await Eventually.HoldsAsync("the health check names the cause", async () =>
-            (await host.Get<HealthCheckService>().CheckHealthAsync()).Entries["raftstore"].Description!.Contains(expected));
+            (await host.Get<HealthCheckService>().CheckHealthAsync())
+                .Entries["raftstore"]
+                .Description!.Contains(expected)
+        );
 
         Mount(Ca.Issue("root"));
         await SucceedsAsync(() => store.PutAsync(_prefix, "v"));
@@ -123,7 +143,9 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
     [InlineData("may require a client certificate")]
     public async Task Handshake_Failing_NamesTheCause(string cause)
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, RequireClientCertificates = true });
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(
+            new() { NodeCount = 1, RequireClientCertificates = true }
+        );
         if (cause == "it has expired")
         {
             (string certificate, string key) = cluster.Certificates!.Issue("node", Now.AddDays(-2), Now.AddDays(-1));
@@ -165,27 +187,36 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         return builder.StartAsync();
     }
 
-    /// <summary>Repeats a call with a short timeout, because a busy machine may not even finish a handshake in that time.</summary>
+    /// <summary>
+    /// Repeats a call with a short timeout, because a busy machine may not even finish a handshake in that time.
+    /// </summary>
     private static async Task<RaftStoreException> FailsAsync(Func<Task> call, string text)
     {
         RaftStoreException? error = null;
         await Eventually.HoldsAsync(
             $"the error says '{text}'",
             async () => (error = await Assert.ThrowsAsync<RaftStoreException>(call)).Message.Contains(text),
-            () => error!.ToString());
+            () => error!.ToString()
+        );
         return error!;
     }
 
     private static Task SucceedsAsync(Func<Task> call)
     {
         Exception? error = null;
-        return Eventually.HoldsAsync("the call succeeds", async () => (error = await Record.ExceptionAsync(call)) is null, () => error!.ToString());
+        return Eventually.HoldsAsync(
+            "the call succeeds",
+            async () => (error = await Record.ExceptionAsync(call)) is null,
+            () => error!.ToString()
+        );
     }
 
     private string ConnectionString(RaftStoreTestCluster cluster) =>
         $"{cluster.Nodes[0].Endpoint};CaFile={cluster.Certificates!.CaFile};CertificateFile={Link}/tls.crt;KeyFile={Link}/tls.key";
 
-    /// <summary>Replaces the files as Kubernetes does for a secret: it writes a new directory, and points a symbolic link at it.</summary>
+    /// <summary>
+    /// Replaces the files as Kubernetes does for a secret: it writes a new directory, and points a symbolic link at it.
+    /// </summary>
     private void Mount((string Certificate, string Key) pair)
     {
         string version = _directory.CreateSubdirectory($"{Guid.NewGuid():N}").FullName;

@@ -27,20 +27,27 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
         await node.Cluster.AddUserAsync(_user, "password0", [_prefix]);
         string secret = await RenewAsync(source, 1);
         await File.WriteAllTextAsync(_file, secret + "\n");
-        HostApplicationBuilder builder = TestHosts.Builder($"{node.Cluster.AnonymousConnectionString};Timeout=2m;AttemptTimeout=2m" + source switch
-        {
-            "TokenFile" => $";TokenFile={_file}",
-            "PasswordFile" => $";User={_user};PasswordFile={_file}",
-            _ => $";User={_user}",
-        }, "RaftStore:Client:HealthCheckTimeout=2m");
+        HostApplicationBuilder builder = TestHosts.Builder(
+            $"{node.Cluster.AnonymousConnectionString};Timeout=2m;AttemptTimeout=2m"
+                + source switch
+                {
+                    "TokenFile" => $";TokenFile={_file}",
+                    "PasswordFile" => $";User={_user};PasswordFile={_file}",
+                    _ => $";User={_user}",
+                },
+            "RaftStore:Client:HealthCheckTimeout=2m"
+        );
         string setting = source == "configuration" ? "RaftStore:Client:Password" : "Secret";
         builder.Configuration[setting] = secret;
-        Action<RaftStoreClientOptions>? configure = source == "callback" ? options => options.Password = builder.Configuration[setting] : null;
+        Action<RaftStoreClientOptions>? configure =
+            source == "callback" ? options => options.Password = builder.Configuration[setting] : null;
         builder.Configuration.AddRaftStore("store", _prefix, options => options.ConfigureClient = configure);
         builder.AddKeyedRaftStoreClient("store", configure);
         using IHost host = await builder.StartAsync();
         IRaftStoreClient store = host.Services.GetRequiredKeyedService<IRaftStoreClient>("store");
-        await using IAsyncEnumerator<WatchUpdate> watch = store.WatchAsync(KeyRange.Only(_prefix + "Mode")).GetAsyncEnumerator();
+        await using IAsyncEnumerator<WatchUpdate> watch = store
+            .WatchAsync(KeyRange.Only(_prefix + "Mode"))
+            .GetAsyncEnumerator();
         await store.PutAsync(_prefix + "Mode", "old");
         Assert.True(await watch.MoveNextAsync());
         ILockHandle held = await store.Locks.AcquireAsync(_prefix + "job", Long);
@@ -50,9 +57,16 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
         secret = await RenewAsync(source, 2);
         await node.Client.PutAsync(_prefix + "Mode", "missed");
         await host.LoggedAsync("no longer accepts the credentials");
-        RaftStoreException error = await Assert.ThrowsAsync<RaftStoreException>(() => store.PutAsync(_prefix + "Mode", "refused"));
-        Assert.Equal((RaftStoreErrorCode.Unauthenticated, WriteOutcome.NotApplied, true), (error.Code, error.Outcome, error.IsTransient));
-        string? health = (await host.Get<HealthCheckService>().CheckHealthAsync()).Entries["raftstore_store"].Description;
+        RaftStoreException error = await Assert.ThrowsAsync<RaftStoreException>(() =>
+            store.PutAsync(_prefix + "Mode", "refused")
+        );
+        Assert.Equal(
+            (RaftStoreErrorCode.Unauthenticated, WriteOutcome.NotApplied, true),
+            (error.Code, error.Outcome, error.IsTransient)
+        );
+        string? health = (await host.Get<HealthCheckService>().CheckHealthAsync())
+            .Entries["raftstore_store"]
+            .Description;
         Assert.Contains(source == "TokenFile" ? "token is unknown" : "password is wrong", health);
         await File.WriteAllTextAsync(_file, secret);
         builder.Configuration[setting] = secret;
@@ -68,14 +82,16 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
     public async Task ConfigurationBuilder_PasswordChangesInAFile_KeepsFollowing()
     {
         await WriteAsync(await node.Cluster.AddUserAsync(_user, "first", [_prefix]));
-        using var configuration = (ConfigurationRoot)new ConfigurationBuilder().AddIniFile(_file).AddRaftStore("store", _prefix).Build();
+        using var configuration = (ConfigurationRoot)
+            new ConfigurationBuilder().AddIniFile(_file).AddRaftStore("store", _prefix).Build();
 
         await WriteAsync(await node.Cluster.AddUserAsync(_user, "second", [_prefix]));
         await node.Client.PutAsync(_prefix + "Mode", "new");
 
         await TestHosts.UntilAsync("the configuration follows", () => configuration["Mode"] == "new");
 
-        Task WriteAsync(string connectionString) => File.WriteAllTextAsync(_file, $"ConnectionStrings:store={connectionString};Timeout=2m");
+        Task WriteAsync(string connectionString) =>
+            File.WriteAllTextAsync(_file, $"ConnectionStrings:store={connectionString};Timeout=2m");
     }
 
     [Theory]
@@ -84,7 +100,9 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
     public async Task Configuration_NamesAnotherUser_IsFollowedIfTheClusterKnowsThatUser(bool isKnown)
     {
         string next = _user + "-next";
-        HostApplicationBuilder builder = TestHosts.Builder(await node.Cluster.AddUserAsync(_user, "first", [_prefix]) + ";Timeout=2m;AttemptTimeout=2m");
+        HostApplicationBuilder builder = TestHosts.Builder(
+            await node.Cluster.AddUserAsync(_user, "first", [_prefix]) + ";Timeout=2m;AttemptTimeout=2m"
+        );
         builder.Configuration.AddIniFile(_file);
         builder.AddRaftStoreClient("store");
         using IHost host = await builder.StartAsync();
@@ -94,7 +112,10 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
             await node.Cluster.AddUserAsync(next, "second", [_prefix]);
         }
 
-        await File.WriteAllTextAsync(_file, $"ConnectionStrings:store={node.Cluster.AnonymousConnectionString};User={next};Password=second");
+        await File.WriteAllTextAsync(
+            _file,
+            $"ConnectionStrings:store={node.Cluster.AnonymousConnectionString};User={next};Password=second"
+        );
         ((IConfigurationRoot)builder.Configuration).Reload();
 
         Assert.Equal(isKnown ? next : _user, await WriteAndReadAuthorAsync());
@@ -114,11 +135,16 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
     {
         await node.Cluster.AddUserAsync(_user, "first", [_prefix]);
         await File.WriteAllTextAsync(_file, "first");
-        RaftStoreClient store = node.Cluster.CreateClient(options => options.ApplyConnectionString($"User={_user};PasswordFile={_file};Timeout=2m"));
+        RaftStoreClient store = node.Cluster.CreateClient(options =>
+            options.ApplyConnectionString($"User={_user};PasswordFile={_file};Timeout=2m")
+        );
 
         await File.WriteAllTextAsync(_file, "second");
 
-        Assert.Equal(RaftStoreErrorCode.Forbidden, (await Assert.ThrowsAsync<RaftStoreException>(() => store.GetAsync("other"))).Code);
+        Assert.Equal(
+            RaftStoreErrorCode.Forbidden,
+            (await Assert.ThrowsAsync<RaftStoreException>(() => store.GetAsync("other"))).Code
+        );
         await store.PutAsync(_prefix, "with the first");
         await node.Cluster.AddUserAsync(_user, "second", [_prefix]);
 
@@ -132,7 +158,8 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
         RaftStoreClient store = node.Cluster.CreateClient(options =>
         {
             (options.Token, options.Timeout) = ("wrong", Eventually.Deadline);
-            options.ReloadOptions = () => RaftStoreClientOptions.Parse("https://elsewhere;User=root;Password=root-password");
+            options.ReloadOptions = () =>
+                RaftStoreClientOptions.Parse("https://elsewhere;User=root;Password=root-password");
         });
 
         RaftStoreException error = await Assert.ThrowsAsync<RaftStoreException>(() => store.GetAsync("k"));
@@ -143,15 +170,25 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
     [Fact]
     public async Task Watch_FixedPasswordChanged_Ends()
     {
-        await using RaftStoreClient store = new(await node.Cluster.AddUserAsync(_user, "first", [_prefix]) + ";Timeout=2m");
-        await using IAsyncEnumerator<WatchUpdate> watch = store.WatchAsync(KeyRange.Prefix(_prefix)).GetAsyncEnumerator();
+        await using RaftStoreClient store = new(
+            await node.Cluster.AddUserAsync(_user, "first", [_prefix]) + ";Timeout=2m"
+        );
+        await using IAsyncEnumerator<WatchUpdate> watch = store
+            .WatchAsync(KeyRange.Prefix(_prefix))
+            .GetAsyncEnumerator();
         await store.PutAsync(_prefix, "1");
         Assert.True(await watch.MoveNextAsync());
 
         await node.Cluster.AddUserAsync(_user, "second", [_prefix]);
         await node.Client.PutAsync(_prefix, "2");
 
-        Assert.True((await Assert.ThrowsAsync<RaftStoreException>(() => watch.MoveNextAsync().AsTask().WaitAsync(Eventually.Deadline))).IsDenied);
+        Assert.True(
+            (
+                await Assert.ThrowsAsync<RaftStoreException>(() =>
+                    watch.MoveNextAsync().AsTask().WaitAsync(Eventually.Deadline)
+                )
+            ).IsDenied
+        );
     }
 
     /// <summary>Revokes the previous secret, and returns a new one.</summary>

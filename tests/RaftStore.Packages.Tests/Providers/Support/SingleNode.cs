@@ -2,7 +2,10 @@
 
 namespace RaftStore.Providers.Tests.Support;
 
-/// <summary>A cluster of one node with TLS and users, which all tests share. A class that restarts or compacts it gets its own, as a class fixture.</summary>
+/// <summary>
+/// A cluster of one node with TLS and users, which all tests share. A class that restarts or compacts it gets its own,
+/// as a class fixture.
+/// </summary>
 public sealed class SingleNode : IAsyncLifetime
 {
     public RaftStoreTestCluster Cluster { get; private set; } = null!;
@@ -14,7 +17,14 @@ public sealed class SingleNode : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        Cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
+        Cluster = await RaftStoreTestCluster.StartAsync(
+            new()
+            {
+                NodeCount = 1,
+                UseTls = true,
+                UseAuthentication = true,
+            }
+        );
         Client = Cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
     }
 

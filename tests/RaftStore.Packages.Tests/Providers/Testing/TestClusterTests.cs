@@ -3,7 +3,10 @@ using System.Net.Sockets;
 
 namespace RaftStore.Providers.Tests.Testing;
 
-/// <summary>Each fault has the effect that its documentation promises. Plain HTTP observes them, because the client would hide most.</summary>
+/// <summary>
+/// Each fault has the effect that its documentation promises. Plain HTTP observes them, because the client would hide
+/// most.
+/// </summary>
 public sealed class TestClusterTests : IDisposable
 {
     private readonly HttpClient _http = new() { Timeout = Eventually.Deadline };
@@ -16,7 +19,10 @@ public sealed class TestClusterTests : IDisposable
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync();
         RaftStoreTestNode leader = await cluster.WaitForLeaderAsync();
         await PutAsync(leader, "before");
-        using HttpResponseMessage watch = await _http.GetAsync(new Uri(leader.Endpoint, "/v1/watch?prefix=w"), HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage watch = await _http.GetAsync(
+            new Uri(leader.Endpoint, "/v1/watch?prefix=w"),
+            HttpCompletionOption.ResponseHeadersRead
+        );
         watch.EnsureSuccessStatusCode();
 
         await leader.KillAsync();
@@ -24,7 +30,9 @@ public sealed class TestClusterTests : IDisposable
         Assert.False(leader.IsRunning);
         await Assert.ThrowsAsync<HttpRequestException>(() => watch.Content.ReadAsStringAsync());
         using TcpClient probe = new();
-        SocketException refused = await Assert.ThrowsAsync<SocketException>(() => probe.ConnectAsync(IPAddress.Loopback, leader.Endpoint.Port));
+        SocketException refused = await Assert.ThrowsAsync<SocketException>(() =>
+            probe.ConnectAsync(IPAddress.Loopback, leader.Endpoint.Port)
+        );
         Assert.Equal(SocketError.ConnectionRefused, refused.SocketErrorCode);
         Assert.NotSame(leader, await cluster.WaitForLeaderAsync());
 
@@ -80,7 +88,10 @@ public sealed class TestClusterTests : IDisposable
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);
         RaftStoreTestLink link = cluster.CreateLink();
         RaftStoreClient linked = cluster.CreateClient(link.Attach);
-        await using ILockHandle held = await linked.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromSeconds(2) });
+        await using ILockHandle held = await linked.Locks.AcquireAsync(
+            "job",
+            new LockOptions { Ttl = TimeSpan.FromSeconds(2) }
+        );
 
         link.Cut();
         RaftStoreClient other = cluster.CreateClient();
@@ -95,7 +106,9 @@ public sealed class TestClusterTests : IDisposable
     [Fact]
     public async Task Stop_OfANodeWithAFlag_KeepsTheFlagAndTheData()
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, Flags = { ["quota"] = "1MiB" } });
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(
+            new() { NodeCount = 1, Flags = { ["quota"] = "1MiB" } }
+        );
         RaftStoreTestNode node = cluster.Nodes[0];
         await PutAsync(node, "short");
 
@@ -105,7 +118,10 @@ public sealed class TestClusterTests : IDisposable
         await node.WaitUntilReadyAsync();
 
         Assert.Equal("short", await GetAsync(node));
-        using HttpResponseMessage tooLong = await _http.PutAsync(new Uri(node.Endpoint, "/v1/kv/key"), new ByteArrayContent(new byte[1100 << 10]));
+        using HttpResponseMessage tooLong = await _http.PutAsync(
+            new Uri(node.Endpoint, "/v1/kv/key"),
+            new ByteArrayContent(new byte[1100 << 10])
+        );
         Assert.Equal(HttpStatusCode.InsufficientStorage, tooLong.StatusCode);
 
         await cluster.DisposeAsync();
@@ -127,10 +143,10 @@ public sealed class TestClusterTests : IDisposable
 
     /// <summary>Repeats the put, because a busy machine may cause an election at any time.</summary>
     private Task PutAsync(RaftStoreTestNode node, string value) => Eventually.HoldsAsync("the put succeeds", async () =>
-    {
-        using HttpResponseMessage response = await _http.PutAsync(new Uri(node.Endpoint, "/v1/kv/key"), value);
-        return response.IsSuccessStatusCode;
-    });
+        {
+            using HttpResponseMessage response = await _http.PutAsync(new Uri(node.Endpoint, "/v1/kv/key"), value);
+            return response.IsSuccessStatusCode;
+        });
 
     private Task<string> GetAsync(RaftStoreTestNode node) => _http.GetStringAsync(new Uri(node.Endpoint, "/v1/kv/key"));
 }

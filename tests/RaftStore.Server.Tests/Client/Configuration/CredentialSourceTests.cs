@@ -10,9 +10,11 @@ public sealed class CredentialSourceTests
     [Fact]
     public async Task Put_ConfigurationHasAnotherToken_UsesItFromTheFirstAttempt()
     {
-        using ScriptedServer server = new(request => request.Headers.GetValueOrDefault("Authorization") == "Bearer new"
-            ? Reply.Json(200, """{"revision":7,"version":2}""")
-            : Reply.Json(200, """{"revision":6,"version":1}"""));
+        using ScriptedServer server = new(request =>
+            request.Headers.GetValueOrDefault("Authorization") == "Bearer new"
+                ? Reply.Json(200, """{"revision":7,"version":2}""")
+                : Reply.Json(200, """{"revision":6,"version":1}""")
+        );
         using CancellationTokenSource change = new();
         await using RaftStoreClient client = Clients.Default([server.Endpoint], options =>
         {

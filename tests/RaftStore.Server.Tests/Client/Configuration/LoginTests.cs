@@ -7,7 +7,11 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
 {
     private static readonly Reply Refused = Reply.Problem(401, "unauthenticated", "not-applied");
     private static readonly Reply Held = Reply.Json(200, """{"name":"job","token":9,"lease":"5"}""");
-    private static readonly Reply Done = Reply.Json(200, """{"revision":7,"version":1,"deleted":0}""", "RaftStore-Revision: 7");
+    private static readonly Reply Done = Reply.Json(
+        200,
+        """{"revision":7,"version":1,"deleted":0}""",
+        "RaftStore-Revision: 7"
+    );
     private static readonly LockOptions Long = new() { Ttl = TimeSpan.FromHours(1) };
 
     // Defect: the login waited for the watch's first request, which waited for the login.
@@ -27,13 +31,20 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     [Fact]
     public async Task Dispose_AfterTheLoginHasExpired_LogsInToReleaseTheLock()
     {
-        using ScriptedServer server = Node(request => request.Method == "POST" ? Held : request.Headers["Authorization"] == "Bearer t1" ? Refused : Done);
+        using ScriptedServer server = Node(request =>
+            request.Method == "POST" ? Held
+            : request.Headers["Authorization"] == "Bearer t1" ? Refused
+            : Done
+        );
         RaftStoreClient client = Client(server, Task.CompletedTask);
         await client.Locks.AcquireAsync("job", Long);
 
         await client.DisposeAsync();
 
-        Assert.Equal(("DELETE", "Bearer t2"), (server.Requests[^1].Method, server.Requests[^1].Headers["Authorization"]));
+        Assert.Equal(
+            ("DELETE", "Bearer t2"),
+            (server.Requests[^1].Method, server.Requests[^1].Headers["Authorization"])
+        );
     }
 
     [Fact]
@@ -51,11 +62,20 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     {
         int fetched = 0;
         using ScriptedServer server = new(request =>
-            request.Method switch { "POST" => Reply.Json(202, """{"name":"job","token":0,"lease":"5"}"""), "GET" => Refused, _ => Done });
+            request.Method switch
+            {
+                "POST" => Reply.Json(202, """{"name":"job","token":0,"lease":"5"}"""),
+                "GET" => Refused,
+                _ => Done,
+            }
+        );
         await using RaftStoreClient client = Clients.Default([server.Endpoint], options =>
         {
             (options.ExactlyOnce, options.RetryDelay) = (false, TimeSpan.FromHours(1));
-            options.CredentialProvider = _ => Interlocked.Increment(ref fetched) == 1 ? new(RaftStoreCredentials.FromToken("t")) : throw new IOException();
+            options.CredentialProvider = _ =>
+                Interlocked.Increment(ref fetched) == 1
+                    ? new(RaftStoreCredentials.FromToken("t"))
+                    : throw new IOException();
         });
 
         _ = client.Locks.AcquireAsync("job", Long);
@@ -70,8 +90,18 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     public async Task Acquire_TokenDeletedDuringTheWait_ContinuesWithANewToken()
     {
         int fetched = 0;
-        await using RaftStoreClient client = node.Connect(options => options.CredentialProvider = async cancellationToken =>
-            RaftStoreCredentials.FromToken((await node.Root.Auth.MakeTokenAsync($"job{++fetched}", ["app"], cancellationToken: cancellationToken)).Token!));
+        await using RaftStoreClient client = node.Connect(options =>
+            options.CredentialProvider = async cancellationToken =>
+                RaftStoreCredentials.FromToken(
+                    (
+                        await node.Root.Auth.MakeTokenAsync(
+                            $"job{++fetched}",
+                            ["app"],
+                            cancellationToken: cancellationToken
+                        )
+                    ).Token!
+                )
+        );
         ILockHandle held = await client.Locks.AcquireAsync("app/job", Long);
         Task<ILockHandle> waiting = client.Locks.AcquireAsync("app/job", Long);
         await Eventually.PassAsync(TimeSpan.FromMilliseconds(500));
@@ -82,13 +112,16 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         Assert.True((await waiting.WaitAsync(Eventually.Deadline)).Fence.Token > held.Fence.Token);
     }
 
-    private static Reply Token(int number) => Reply.Json(200, $$"""{"token":"t{{number}}","expires":"2100-01-01T00:00:00Z"}""");
+    private static Reply Token(int number) =>
+        Reply.Json(200, $$"""{"token":"t{{number}}","expires":"2100-01-01T00:00:00Z"}""");
 
     /// <summary>A node that numbers its logins from 1, and gives all other requests to the script.</summary>
     private static ScriptedServer Node(Func<ScriptedRequest, Reply> script)
     {
         int logins = 0;
-        return new ScriptedServer(request => request.Target == "/v1/auth/login" ? Token(Interlocked.Increment(ref logins)) : script(request));
+        return new ScriptedServer(request =>
+            request.Target == "/v1/auth/login" ? Token(Interlocked.Increment(ref logins)) : script(request)
+        );
     }
 
     private static RaftStoreClient Client(ScriptedServer server, Task mayLogIn)
@@ -100,7 +133,9 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
             options.CredentialProvider = async cancellationToken =>
             {
                 await mayLogIn;
-                return RaftStoreCredentials.FromToken((await client!.Auth.LogInAsync("ada", "secret", cancellationToken)).Token!);
+                return RaftStoreCredentials.FromToken(
+                    (await client!.Auth.LogInAsync("ada", "secret", cancellationToken)).Token!
+                );
             };
         });
     }

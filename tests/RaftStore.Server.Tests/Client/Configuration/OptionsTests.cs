@@ -7,14 +7,20 @@ public sealed class OptionsTests
     [InlineData("a,[::1],b:2;", "http://a:7400,http://[::1]:7400,http://b:2")]
     [InlineData("tls=true; endpoints = a", "https://a:7400")]
     [InlineData("a:1;User=ada;Password=hunter2", "http://a:1;User=ada;Password=***")]
-    public void Parse_ValidString_IsShownWithoutSecrets(string text, string shown) => Assert.Equal(shown, RaftStoreClientOptions.Parse(text).ToString());
+    public void Parse_ValidString_IsShownWithoutSecrets(string text, string shown) =>
+        Assert.Equal(shown, RaftStoreClientOptions.Parse(text).ToString());
 
     [Fact]
     public void Parse_QuotesTimesAndFlags_AreRead()
     {
-        RaftStoreClientOptions options = RaftStoreClientOptions.Parse("""a;Password=" x;""y= ";Token=ab==;Timeout=500ms;DiscoverMembers=False""");
+        RaftStoreClientOptions options = RaftStoreClientOptions.Parse(
+            """a;Password=" x;""y= ";Token=ab==;Timeout=500ms;DiscoverMembers=False"""
+        );
 
-        Assert.Equal((" x;\"y= ", "ab==", 500, false), (options.Password, options.Token, options.Timeout.TotalMilliseconds, options.DiscoverMembers));
+        Assert.Equal(
+            (" x;\"y= ", "ab==", 500, false),
+            (options.Password, options.Token, options.Timeout.TotalMilliseconds, options.DiscoverMembers)
+        );
     }
 
     [Theory]

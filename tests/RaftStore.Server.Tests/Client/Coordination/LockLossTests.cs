@@ -38,13 +38,18 @@ public sealed class LockLossTests
         using ScriptedServer server = new(request =>
         {
             clock.Advance(request.Method == "GET" ? Ttl * 1.5 : TimeSpan.Zero);
-            return request.Method == "GET" ? Held : request.Target == "/v1/locks/job" ? Queued : Renewed;
+            return request.Method == "GET" ? Held
+                : request.Target == "/v1/locks/job" ? Queued
+                : Renewed;
         });
         await using RaftStoreClient client = Client(server, clock);
 
         ILockHandle held = await client.Locks.AcquireAsync("job");
 
-        Assert.Equal(("/v1/leases/5/keepalive", false), (server.Requests[^1].Target, held.Lost.IsCancellationRequested));
+        Assert.Equal(
+            ("/v1/leases/5/keepalive", false),
+            (server.Requests[^1].Target, held.Lost.IsCancellationRequested)
+        );
         clock.Advance(Ttl * 0.96);
         Assert.True(held.Lost.IsCancellationRequested);
     }
@@ -52,7 +57,9 @@ public sealed class LockLossTests
     [Fact]
     public async Task Lost_LeaseRevoked_IsCancelledAtTheNextRenewal()
     {
-        using ScriptedServer server = new(request => request.Target == "/v1/locks/job" ? Held : Reply.Problem(404, "lease-not-found", "not-applied"));
+        using ScriptedServer server = new(request =>
+            request.Target == "/v1/locks/job" ? Held : Reply.Problem(404, "lease-not-found", "not-applied")
+        );
         await using RaftStoreClient client = Client(server, new ManualClock());
 
         ILockHandle held = await client.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromSeconds(1) });
@@ -86,13 +93,23 @@ public sealed class LockLossTests
     [Fact]
     public async Task Release_ResponseLostAndNoLeader_IsRepeated()
     {
-        using ScriptedServer server = new((_, before) =>
-            before switch { 0 => Held, 1 => Reply.Close, 2 => Reply.Problem(504, "timeout", "unknown"), _ => Revoked });
+        using ScriptedServer server = new(
+            (_, before) =>
+                before switch
+                {
+                    0 => Held,
+                    1 => Reply.Close,
+                    2 => Reply.Problem(504, "timeout", "unknown"),
+                    _ => Revoked,
+                }
+        );
         await using RaftStoreClient client = Client(server, new ManualClock());
 
         await (await client.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) })).DisposeAsync();
 
-        await Eventually.HoldsAsync("the release succeeds", () => server.Requests.Count(request => request.Method == "DELETE") == 3);
+        await Eventually.HoldsAsync("the release succeeds", () =>
+            server.Requests.Count(request => request.Method == "DELETE") == 3
+        );
     }
 
     [Fact]
@@ -108,23 +125,41 @@ public sealed class LockLossTests
         });
         await using RaftStoreClient client = Client(server, new ManualClock());
 
-        await Assert.ThrowsAsync<RaftStoreCanceledException>(() => client.Locks.AcquireAsync("job", cancellation.Token));
+        await Assert.ThrowsAsync<RaftStoreCanceledException>(() =>
+            client.Locks.AcquireAsync("job", cancellation.Token)
+        );
         returned.SetResult();
 
-        await Eventually.HoldsAsync("the claim is revoked", () => server.Requests[^1] is { Method: "DELETE", Target: "/v1/leases/5" });
+        await Eventually.HoldsAsync("the claim is revoked", () =>
+            server.Requests[^1] is { Method: "DELETE", Target: "/v1/leases/5" }
+        );
     }
 
     // Defect: the second claim had the first one's owner and so its lease, which a late revocation then ended.
     [Fact]
     public async Task Acquire_ClaimEndsWhileWaiting_MakesAClaimWithAnotherOwner()
     {
-        using ScriptedServer server = new((request, before) => request.Target == "/v1/locks/job" ? before == 0 ? Queued : Held
-            : request.Method == "GET" ? Reply.Silence : Reply.Problem(404, "lease-not-found", "not-applied"));
+        using ScriptedServer server = new(
+            (request, before) =>
+                request.Target == "/v1/locks/job"
+                    ? before == 0
+                        ? Queued
+                        : Held
+                    : request.Method == "GET"
+                        ? Reply.Silence
+                        : Reply.Problem(404, "lease-not-found", "not-applied")
+        );
         await using RaftStoreClient client = Client(server, new ManualClock());
 
         await client.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromSeconds(1), Owner = "me" });
 
-        Assert.Equal(2, server.Requests.Where(request => request.Target == "/v1/locks/job").DistinctBy(request => request.BodyText).Count());
+        Assert.Equal(
+            2,
+            server
+                .Requests.Where(request => request.Target == "/v1/locks/job")
+                .DistinctBy(request => request.BodyText)
+                .Count()
+        );
     }
 
     [Theory]
@@ -132,12 +167,16 @@ public sealed class LockLossTests
     [InlineData("me", @"me \(PROCESS:[0-9a-f]{16}\)")]
     public async Task Acquire_Owner_NamesTheHostAndTheProcess(string? label, string pattern)
     {
-        using ScriptedServer server = new(request => request.Target == "/v1/locks/job" ? Held : Reply.Problem(404, "lease-not-found", "not-applied"));
+        using ScriptedServer server = new(request =>
+            request.Target == "/v1/locks/job" ? Held : Reply.Problem(404, "lease-not-found", "not-applied")
+        );
         await using RaftStoreClient client = Client(server, new ManualClock());
 
         await client.Locks.AcquireAsync("job", new LockOptions { Owner = label });
 
-        string process = System.Text.RegularExpressions.Regex.Escape($"{Environment.MachineName}:{Environment.ProcessId}");
+        string process = System.Text.RegularExpressions.Regex.Escape(
+            $"{Environment.MachineName}:{Environment.ProcessId}"
+        );
         Assert.Matches($"\"owner\":\"{pattern.Replace("PROCESS", process)}\"", server.Requests[0].BodyText);
     }
 

@@ -4,7 +4,10 @@ using RaftStore.DistributedLock;
 
 namespace RaftStore.Client.Tests.Coordination;
 
-/// <summary>A client whose thread pool runs nothing. The situation is from https://github.com/madelson/DistributedLock/issues/190.</summary>
+/// <summary>
+/// A client whose thread pool runs nothing. The situation is from
+/// https://github.com/madelson/DistributedLock/issues/190.
+/// </summary>
 public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWithUsers>
 {
     private const string StoreVariable = "RAFTSTORE_STARVED_CLIENT";
@@ -15,7 +18,10 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
     [Fact]
     public async Task Lock_PoolStarvedForLongerThanItsTtl_IsReportedLostWithoutThePool()
     {
-        ProcessStartInfo start = new(Path.ChangeExtension(typeof(Child).Assembly.Location, null), ["-class", typeof(Child).FullName!, "-explicit", "only"])
+        ProcessStartInfo start = new(
+            Path.ChangeExtension(typeof(Child).Assembly.Location, null),
+            ["-class", typeof(Child).FullName!, "-explicit", "only"]
+        )
         {
             Environment = { [StoreVariable] = node.ConnectionString },
             RedirectStandardOutput = true,
@@ -33,18 +39,30 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
         public async Task Lock_InTheStarvedProcess_IsLost()
         {
             ManualClock clock = new();
-            RaftStoreClientOptions options = RaftStoreClientOptions.Parse(Environment.GetEnvironmentVariable(StoreVariable) + ";Timeout=1m");
+            RaftStoreClientOptions options = RaftStoreClientOptions.Parse(
+                Environment.GetEnvironmentVariable(StoreVariable) + ";Timeout=1m"
+            );
             options.TimeProvider = clock;
             await using RaftStoreClient store = new(options);
             await using ILockHandle asked = await store.Locks.AcquireAsync("asked", new LockOptions { Ttl = Ttl });
             await using ILeaseHandle lease = await store.Leases.HoldAsync(Ttl);
-            await using var handle = await new RaftStoreDistributedLockProvider(store, new() { Ttl = Ttl }).CreateLock("job").AcquireAsync();
+            await using var handle = await new RaftStoreDistributedLockProvider(store, new() { Ttl = Ttl })
+                .CreateLock("job")
+                .AcquireAsync();
 
             // A linked token is cancelled by a callback, as the stopping token of a leader-elected service is.
             CancellationToken[] tokens = [asked.Lost, lease.Lost, handle.HandleLostToken];
-            CancellationTokenSource[] linked = [.. tokens.Select(token => CancellationTokenSource.CreateLinkedTokenSource(token))];
+            CancellationTokenSource[] linked =
+            [
+                .. tokens.Select(token => CancellationTokenSource.CreateLinkedTokenSource(token)),
+            ];
 
-            bool hasRun = await Task.Factory.StartNew(() => Starve(Expire), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            bool hasRun = await Task.Factory.StartNew(
+                () => Starve(Expire),
+                CancellationToken.None,
+                TaskCreationOptions.LongRunning,
+                TaskScheduler.Default
+            );
 
             Assert.False(hasRun, "The pool was not starved.");
             await store.PutAsync("starved", "noticed");

@@ -18,15 +18,23 @@ public sealed class TelemetryTests
         using ActivityListener traces = new()
         {
             ShouldListenTo = source => source.Name == RaftStoreTelemetry.Name,
-            Sample = (ref options) => options.Parent.TraceId == parent.TraceId ? ActivitySamplingResult.AllDataAndRecorded : ActivitySamplingResult.None,
+            Sample = (ref options) =>
+                options.Parent.TraceId == parent.TraceId
+                    ? ActivitySamplingResult.AllDataAndRecorded
+                    : ActivitySamplingResult.None,
             ActivityStopped = spans.Enqueue,
         };
         ActivitySource.AddActivityListener(traces);
-        using MeterListener metrics = new() { InstrumentPublished = (instrument, listener) => listener.EnableMeasurementEvents(instrument) };
+        using MeterListener metrics = new()
+        {
+            InstrumentPublished = (instrument, listener) => listener.EnableMeasurementEvents(instrument),
+        };
         metrics.SetMeasurementEventCallback<double>((instrument, _, _, _) => Note(instrument));
         metrics.SetMeasurementEventCallback<long>((instrument, _, _, _) => Note(instrument));
         metrics.Start();
-        using ScriptedServer server = new((_, before) => before == 0 ? Reply.Problem(503, "no-leader", null) : Reply.Value("v", 1));
+        using ScriptedServer server = new(
+            (_, before) => before == 0 ? Reply.Problem(503, "no-leader", null) : Reply.Value("v", 1)
+        );
         await using RaftStoreClient client = Clients.Default([server.Endpoint]);
 
         await client.GetAsync("k");

@@ -10,15 +10,28 @@ public sealed class FailoverTests
     {
         using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
 
-        // The timeouts are out of reach, so only the probes can move a call. The only endpoint is the node that will freeze.
+        // The timeouts are out of reach, so only the probes can move a call. The only endpoint is the node that will
+        // freeze.
         TestNode frozen = await cluster.LeaderAsync();
-        await using RaftStoreClient store = new($"{frozen.ClientAddress};{cluster.RootLogin};Timeout=10m;AttemptTimeout=10m");
+        await using RaftStoreClient store = new(
+            $"{frozen.ClientAddress};{cluster.RootLogin};Timeout=10m;AttemptTimeout=10m"
+        );
         await cluster.HoldsAsync("the client knows all nodes", async () =>
             (await Concurrently.RunAsync(3, _ => store.ReadAsync("n", new() { Consistency = ReadConsistency.Stale })))
-            .DistinctBy(read => read.Node).Count() == 3);
-        await using ILockHandle held = await store.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) });
+                .DistinctBy(read => read.Node)
+                .Count() == 3
+        );
+        await using ILockHandle held = await store.Locks.AcquireAsync(
+            "job",
+            new LockOptions { Ttl = TimeSpan.FromHours(1) }
+        );
         Task<ILockHandle> waiting = store.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) });
-        Task<List<string>> watched = store.WatchAsync("n").Select(update => update.Changes[0].Entry.Value.ToString()).Take(30).ToListAsync().AsTask();
+        Task<List<string>> watched = store
+            .WatchAsync("n")
+            .Select(update => update.Changes[0].Entry.Value.ToString())
+            .Take(30)
+            .ToListAsync()
+            .AsTask();
         await IncrementAsync();
 
         frozen.Pause();
@@ -37,7 +50,8 @@ public sealed class FailoverTests
         async Task IncrementAsync()
         {
             Stopwatch clock = Stopwatch.StartNew();
-            await Concurrently.RunAsync(10, _ => store.UpdateAsync("n", RealNodeTests.Json.Default.Int32, n => n + 1, held.Fence))
+            await Concurrently
+                .RunAsync(10, _ => store.UpdateAsync("n", RealNodeTests.Json.Default.Int32, n => n + 1, held.Fence))
                 .WaitAsync(Eventually.Deadline);
             TestContext.Current.TestOutputHelper!.WriteLine($"Ten increments took {clock.ElapsedMilliseconds} ms.");
         }

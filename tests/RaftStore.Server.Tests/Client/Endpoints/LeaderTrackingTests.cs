@@ -12,8 +12,12 @@ public sealed class LeaderTrackingTests
     [Fact]
     public async Task Put_LeaderKnownByName_GoesThereFirst()
     {
-        using var follower = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
-        using var leader = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
+        using var follower = new ScriptedServer(
+            Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4")
+        );
+        using var leader = new ScriptedServer(
+            Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4")
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(follower.Endpoint, leader.Endpoint);
 
         await client.PutAsync("k", "1");
@@ -29,8 +33,16 @@ public sealed class LeaderTrackingTests
     [Fact]
     public async Task Put_RefusedWithALeaderHint_AsksTheLeaderNext()
     {
-        using var first = new ScriptedServer(
-            _ => Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Node: n1", "RaftStore-Leader: n3", "RaftStore-Term: 4"));
+        using var first = new ScriptedServer(_ =>
+            Reply.Problem(
+                503,
+                "no-leader",
+                "not-applied",
+                "RaftStore-Node: n1",
+                "RaftStore-Leader: n3",
+                "RaftStore-Term: 4"
+            )
+        );
         using var second = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n2"));
         using var third = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n3"));
         using RaftStoreClient client = Clients.WithLongTimeouts(first.Endpoint, second.Endpoint, third.Endpoint);
@@ -47,13 +59,39 @@ public sealed class LeaderTrackingTests
     [Fact]
     public async Task Put_HintsInACircle_AskEachNodeOncePerRound()
     {
-        using var one = new ScriptedServer(
-            _ => Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
-        using var two = new ScriptedServer(
-            _ => Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Node: n2", "RaftStore-Leader: n1", "RaftStore-Term: 4"));
-        using var three = new ScriptedServer((_, before) => before < 2
-            ? Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Node: n3", "RaftStore-Leader: n1", "RaftStore-Term: 4")
-            : Reply.Json(200, Written, "RaftStore-Node: n3"));
+        using var one = new ScriptedServer(_ =>
+            Reply.Problem(
+                503,
+                "no-leader",
+                "not-applied",
+                "RaftStore-Node: n1",
+                "RaftStore-Leader: n2",
+                "RaftStore-Term: 4"
+            )
+        );
+        using var two = new ScriptedServer(_ =>
+            Reply.Problem(
+                503,
+                "no-leader",
+                "not-applied",
+                "RaftStore-Node: n2",
+                "RaftStore-Leader: n1",
+                "RaftStore-Term: 4"
+            )
+        );
+        using var three = new ScriptedServer(
+            (_, before) =>
+                before < 2
+                    ? Reply.Problem(
+                        503,
+                        "no-leader",
+                        "not-applied",
+                        "RaftStore-Node: n3",
+                        "RaftStore-Leader: n1",
+                        "RaftStore-Term: 4"
+                    )
+                    : Reply.Json(200, Written, "RaftStore-Node: n3")
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(one.Endpoint, two.Endpoint, three.Endpoint);
 
         Assert.True((await client.PutAsync("k", "v")).Applied);
@@ -66,10 +104,22 @@ public sealed class LeaderTrackingTests
     [Fact]
     public async Task Put_LeaderDown_TriesTheNextNode()
     {
-        using var one = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
-        var two = new ScriptedServer(
-            _ => new Reply(Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4", "Connection: close").Bytes,
-            ThenClose: true));
+        using var one = new ScriptedServer(
+            Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4")
+        );
+        var two = new ScriptedServer(_ => new Reply(
+            Reply
+                .Json(
+                    200,
+                    Written,
+                    "RaftStore-Node: n2",
+                    "RaftStore-Leader: n2",
+                    "RaftStore-Term: 4",
+                    "Connection: close"
+                )
+                .Bytes,
+            ThenClose: true
+        ));
         using RaftStoreClient client = Clients.WithLongTimeouts(two.Endpoint, one.Endpoint);
         await client.PutAsync("k", "1");
         two.Dispose();
@@ -144,7 +194,11 @@ public sealed class LeaderTrackingTests
 
     private static (EndpointSet, NodeEndpoint[]) Endpoints(int count)
     {
-        EndpointSet endpoints = new(new ClientContext(new() { Endpoints = [.. Enumerable.Range(1, count).Select(port => new Uri($"http://a:{port}"))] }));
+        EndpointSet endpoints = new(
+            new ClientContext(
+                new() { Endpoints = [.. Enumerable.Range(1, count).Select(port => new Uri($"http://a:{port}"))] }
+            )
+        );
         return (endpoints, endpoints.All);
     }
 
@@ -156,9 +210,7 @@ public sealed class LeaderTrackingTests
             {
                 await client.CountAsync(KeyRange.All, new ListOptions { Consistency = ReadConsistency.Stale });
             }
-            catch (RaftStoreException) when (ignoreFailures)
-            {
-            }
+            catch (RaftStoreException) when (ignoreFailures) { }
         }
     }
 }

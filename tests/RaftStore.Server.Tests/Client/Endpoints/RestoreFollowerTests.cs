@@ -33,8 +33,12 @@ public sealed class RestoreFollowerTests
     public async Task Put_OldClusterIsBackWithAHigherRevision_IsRefused()
     {
         using FakeNode node = new(Restored, 1000);
-        using RaftStoreClient client = New([node], options => (options.LastSeenCluster, options.UnreachableRounds) = (new(Original, 100), 4));
-        await Eventually.HoldsAsync("the client follows", async () => await Record.ExceptionAsync(() => client.PutAsync("k", "v")) is null);
+        using RaftStoreClient client = New([node], options =>
+            (options.LastSeenCluster, options.UnreachableRounds) = (new(Original, 100), 4)
+        );
+        await Eventually.HoldsAsync("the client follows", async () =>
+            await Record.ExceptionAsync(() => client.PutAsync("k", "v")) is null
+        );
 
         node.Become(Original, 5000);
 
@@ -46,10 +50,17 @@ public sealed class RestoreFollowerTests
     [InlineData(Unrelated, 1000, null, "was not restored from")]
     [InlineData(Restored, 100, null, "--bump-revision")]
     [InlineData(Restored, 1000, Original, "ClusterId pins")]
-    public async Task Put_OtherClusterMayNotBeFollowed_IsRefusedWithTheReason(string cluster, long revision, string? pin, string reason)
+    public async Task Put_OtherClusterMayNotBeFollowed_IsRefusedWithTheReason(
+        string cluster,
+        long revision,
+        string? pin,
+        string reason
+    )
     {
         using FakeNode node = new(Original, 100);
-        using RaftStoreClient client = New([node], options => (options.ClusterId, options.UnreachableRounds) = (pin, 4));
+        using RaftStoreClient client = New([node], options =>
+            (options.ClusterId, options.UnreachableRounds) = (pin, 4)
+        );
         await client.PutAsync("k", "v");
 
         node.Become(cluster, revision);
@@ -62,8 +73,9 @@ public sealed class RestoreFollowerTests
     {
         using FakeNode clone = new(Restored, 1000);
         using FakeNode own = new(Original, 100);
-        using RaftStoreClient client = New(
-            [clone, own], options => (options.LastSeenCluster, options.RestoreDelay) = (new(Original, 100), TimeSpan.FromMilliseconds(500)));
+        using RaftStoreClient client = New([clone, own], options =>
+            (options.LastSeenCluster, options.RestoreDelay) = (new(Original, 100), TimeSpan.FromMilliseconds(500))
+        );
 
         await client.PutAsync("k", "v");
         await Eventually.PassAsync(TimeSpan.FromSeconds(1));
@@ -81,7 +93,9 @@ public sealed class RestoreFollowerTests
         using FakeNode clone = new(Restored, 1000);
         using FakeNode own = new(Original, 100);
         own.Become(Original, 100, hasLeader: false);
-        using RaftStoreClient client = New([clone, own], options => (options.LastSeenCluster, options.RestoreDelay) = (new(Original, 100), TimeSpan.MaxValue));
+        using RaftStoreClient client = New([clone, own], options =>
+            (options.LastSeenCluster, options.RestoreDelay) = (new(Original, 100), TimeSpan.MaxValue)
+        );
 
         Task put = client.PutAsync("k", "v");
         await Eventually.PassAsync(TimeSpan.FromMilliseconds(600));
@@ -108,9 +122,13 @@ public sealed class RestoreFollowerTests
     public async Task Clients_RecoveredNextToASurvivor_FollowWhetherRunningOrNew()
     {
         using TestCluster cluster = await TestCluster.StartSecuredAsync(Launchers.Any, 3);
-        string connection = $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
+        string connection =
+            $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
         await using RaftStoreClient running = new(connection);
-        await using ILockHandle held = await running.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) });
+        await using ILockHandle held = await running.Locks.AcquireAsync(
+            "job",
+            new LockOptions { Ttl = TimeSpan.FromHours(1) }
+        );
         await running.PutAsync("k", "before");
         TestNode recovered = await cluster.LeaderAsync();
         TestNode[] followers = [.. cluster.Nodes.Where(node => node != recovered)];
@@ -118,8 +136,11 @@ public sealed class RestoreFollowerTests
         followers[0].Kill();
         recovered.Kill();
 
-        // As long as the survivor names a leader, a new client cannot tell the recovered cluster from a clone, and refuses it.
-        await cluster.HoldsAsync("the survivor has lost its leader", async () => !await followers[1].Http.HasLeaderAsync());
+        // As long as the survivor names a leader, a new client cannot tell the recovered cluster from a clone, and
+        // refuses it.
+        await cluster.HoldsAsync("the survivor has lost its leader", async () =>
+            !await followers[1].Http.HasLeaderAsync()
+        );
 
         using IRunningProgram recovery = cluster.Launcher.Start(["recover", "--data", recovered.DataPath]);
         Assert.Equal(0, await recovery.ExitCodeAsync());
@@ -127,10 +148,14 @@ public sealed class RestoreFollowerTests
 
         // It is not ready, because the survivor is in another cluster now. But it serves.
         await cluster.HoldsAsync("the recovered node serves", async () =>
-            await recovered.Http.SendJsonAsync(HttpMethod.Get, "/readyz?exclude=cluster_id", null) is (200, _));
+            await recovered.Http.SendJsonAsync(HttpMethod.Get, "/readyz?exclude=cluster_id", null) is (200, _)
+        );
 
         await using RaftStoreClient started = new(connection);
-        Assert.Equal(["before", "before"], (await Task.WhenAll(running.GetStringAsync("k"), started.GetStringAsync("k"))).Select(value => value!));
+        Assert.Equal(
+            ["before", "before"],
+            (await Task.WhenAll(running.GetStringAsync("k"), started.GetStringAsync("k"))).Select(value => value!)
+        );
         await Clients.CancelledAsync(held.Lost);
 
         // The recovered cluster has the lock too, until its holder releases it.
@@ -145,7 +170,10 @@ public sealed class RestoreFollowerTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal((RaftStoreErrorCode.WrongCluster, cluster, applied), (failure.Code, client.Cluster.ClusterId, node.Applied.Count));
+        Assert.Equal(
+            (RaftStoreErrorCode.WrongCluster, cluster, applied),
+            (failure.Code, client.Cluster.ClusterId, node.Applied.Count)
+        );
         Assert.Contains(reason, failure.Message);
     }
 
@@ -170,7 +198,9 @@ public sealed class RestoreFollowerTests
 
         public Uri Endpoint => _server.Endpoint;
 
-        /// <summary>Whether the first put is applied, but the cluster is restored before the response is sent.</summary>
+        /// <summary>
+        /// Whether the first put is applied, but the cluster is restored before the response is sent.
+        /// </summary>
         public bool RestoresDuringPut { get; init; }
 
         /// <summary>The cluster and the idempotency key of each applied put.</summary>
@@ -178,8 +208,19 @@ public sealed class RestoreFollowerTests
 
         public void Become(string cluster, long revision, bool hasLeader = true)
         {
-            string[] headers = [$"RaftStore-Cluster: {cluster}", $"RaftStore-Revision: {revision}", $"RaftStore-Node: {cluster}", "RaftStore-Term: 1"];
-            _state = new NodeState(cluster, revision, hasLeader, hasLeader ? [.. headers, $"RaftStore-Leader: {cluster}"] : headers);
+            string[] headers =
+            [
+                $"RaftStore-Cluster: {cluster}",
+                $"RaftStore-Revision: {revision}",
+                $"RaftStore-Node: {cluster}",
+                "RaftStore-Term: 1",
+            ];
+            _state = new NodeState(
+                cluster,
+                revision,
+                hasLeader,
+                hasLeader ? [.. headers, $"RaftStore-Leader: {cluster}"] : headers
+            );
             _server.Probe = Reply.Empty(200, _state.Headers);
         }
 
@@ -195,7 +236,8 @@ public sealed class RestoreFollowerTests
 
             if (!hasLeader || request.Method != "PUT")
             {
-                return hasLeader ? Reply.Json(200, $$"""{"id":"{{revision}}","ttl":"10m"}""", headers)
+                return hasLeader
+                    ? Reply.Json(200, $$"""{"id":"{{revision}}","ttl":"10m"}""", headers)
                     : Reply.Problem(503, "no-leader", "not-applied", headers);
             }
 

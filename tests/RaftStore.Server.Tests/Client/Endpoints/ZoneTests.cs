@@ -4,7 +4,10 @@ using RaftStore.Client.Tests.Watches;
 
 namespace RaftStore.Client.Tests.Endpoints;
 
-/// <summary>Where reads go. n1 leads in zone a. Zone b has the voter n2, the read replica n3 and the learner n4. The replica n5 has no zone.</summary>
+/// <summary>
+/// Where reads go. n1 leads in zone a. Zone b has the voter n2, the read replica n3 and the learner n4. The replica n5
+/// has no zone.
+/// </summary>
 public sealed class ZoneTests : IDisposable
 {
     private const string Cluster = """
@@ -16,15 +19,25 @@ public sealed class ZoneTests : IDisposable
     private readonly ScriptedServer[] _nodes;
     private readonly bool[] _isCutOff = new bool[6];
 
-    public ZoneTests() => _nodes = [.. Enumerable.Range(1, 5).Select(number =>
-        new ScriptedServer(request => Respond(number, request)) { Cluster = Cluster, Probe = Reply.Empty(200, Headers(number)) })];
+    public ZoneTests() =>
+        _nodes = [
+            .. Enumerable
+                .Range(1, 5)
+                .Select(number => new ScriptedServer(request => Respond(number, request))
+                {
+                    Cluster = Cluster,
+                    Probe = Reply.Empty(200, Headers(number)),
+                }),
+        ];
 
     public void Dispose() => Array.ForEach(_nodes, node => node.Dispose());
 
     [Theory]
     [InlineData(ReadConsistency.Linearizable)]
     [InlineData(ReadConsistency.Stale)]
-    public async Task Get_ZoneFailsAndRecovers_UsesItsReplicaThenItsVoterThenOthersAndReturns(ReadConsistency consistency)
+    public async Task Get_ZoneFailsAndRecovers_UsesItsReplicaThenItsVoterThenOthersAndReturns(
+        ReadConsistency consistency
+    )
     {
         await using RaftStoreClient client = Connect("b");
         await ServesAsync("n3");
@@ -40,8 +53,10 @@ public sealed class ZoneTests : IDisposable
 
         async Task<string?> ReadAsync() => (await client.ReadAsync("k", new() { Consistency = consistency })).Node;
 
-        Task ServesAsync(string name) => Eventually.HoldsAsync($"only {name} serves", async () =>
-            (await Concurrently.RunAsync(6, _ => ReadAsync())).All(node => node == name));
+        Task ServesAsync(string name) =>
+            Eventually.HoldsAsync($"only {name} serves", async () =>
+                (await Concurrently.RunAsync(6, _ => ReadAsync())).All(node => node == name)
+            );
     }
 
     [Theory]
@@ -52,14 +67,19 @@ public sealed class ZoneTests : IDisposable
         await using RaftStoreClient client = Connect(zone);
 
         await Eventually.HoldsAsync("the replica serves a watch", async () =>
-            (await client.WatchAsync("k", new WatchOptions { FromRevision = 5 }).FirstAsync()).Changes[0].Entry.Value == replica);
+            (await client.WatchAsync("k", new WatchOptions { FromRevision = 5 }).FirstAsync()).Changes[0].Entry.Value
+            == replica
+        );
     }
 
     [Fact]
-    public void Parse_Zone_IsAnOption() => Assert.Equal("eu-1a", RaftStoreClientOptions.Parse("http://a:7400;zone=eu-1a").Zone);
+    public void Parse_Zone_IsAnOption() =>
+        Assert.Equal("eu-1a", RaftStoreClientOptions.Parse("http://a:7400;zone=eu-1a").Zone);
 
-    private string[] Headers(int number) => Volatile.Read(ref _isCutOff[number])
-        ? [$"RaftStore-Node: n{number}", "RaftStore-Term: 1"] : [$"RaftStore-Node: n{number}", "RaftStore-Term: 1", "RaftStore-Leader: n1"];
+    private string[] Headers(int number) =>
+        Volatile.Read(ref _isCutOff[number])
+            ? [$"RaftStore-Node: n{number}", "RaftStore-Term: 1"]
+            : [$"RaftStore-Node: n{number}", "RaftStore-Term: 1", "RaftStore-Leader: n1"];
 
     private void SetCutOff(int number, bool isCutOff)
     {
@@ -67,14 +87,19 @@ public sealed class ZoneTests : IDisposable
         _nodes[number - 1].Probe = Reply.Empty(200, Headers(number));
     }
 
-    private RaftStoreClient Connect(string? zone) => Clients.Default([.. _nodes.Select(node => node.Endpoint)], options =>
-        (options.Zone, options.DiscoverMembers, options.ExactlyOnce) = (zone, zone is null, false));
+    private RaftStoreClient Connect(string? zone) =>
+        Clients.Default([.. _nodes.Select(node => node.Endpoint)], options =>
+            (options.Zone, options.DiscoverMembers, options.ExactlyOnce) = (zone, zone is null, false)
+        );
 
-    private Reply Respond(int number, ScriptedRequest request) => request switch
-    {
-        { Method: "PUT" } => Reply.Json(200, """{"revision":7,"version":1}""", Headers(number)),
-        _ when request.Target.StartsWith("/v1/watch") =>
-            Reply.Binary(Encoding.UTF8.GetBytes(WatchTests.Change(5, $"n{number}")), Headers(number)),
-        _ => Reply.Value("v", 1, Headers(number)),
-    };
+    private Reply Respond(int number, ScriptedRequest request) =>
+        request switch
+        {
+            { Method: "PUT" } => Reply.Json(200, """{"revision":7,"version":1}""", Headers(number)),
+            _ when request.Target.StartsWith("/v1/watch") => Reply.Binary(
+                Encoding.UTF8.GetBytes(WatchTests.Change(5, $"n{number}")),
+                Headers(number)
+            ),
+            _ => Reply.Value("v", 1, Headers(number)),
+        };
 }

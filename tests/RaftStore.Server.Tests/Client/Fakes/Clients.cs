@@ -31,39 +31,50 @@ internal static class Clients
         Eventually.HoldsAsync("it is cancelled", () => token.IsCancellationRequested);
 
     /// <summary>A client with generous limits, so that no test depends on a quick machine.</summary>
-    public static RaftStoreClient WithLongTimeouts(params Uri[] endpoints) => Plain(new RaftStoreClientOptions
-    {
-        Endpoints = endpoints,
-        ClusterId = "c1",
-        Timeout = TimeSpan.FromSeconds(30),
-        AttemptTimeout = TimeSpan.FromSeconds(30),
-        ConnectTimeout = TimeSpan.FromSeconds(30),
-        RetryDelay = TimeSpan.FromMilliseconds(1),
-    });
+    public static RaftStoreClient WithLongTimeouts(params Uri[] endpoints) =>
+        Plain(
+            new RaftStoreClientOptions
+            {
+                Endpoints = endpoints,
+                ClusterId = "c1",
+                Timeout = TimeSpan.FromSeconds(30),
+                AttemptTimeout = TimeSpan.FromSeconds(30),
+                ConnectTimeout = TimeSpan.FromSeconds(30),
+                RetryDelay = TimeSpan.FromMilliseconds(1),
+            }
+        );
 
     /// <summary>A client that gives up soon, for tests of timeouts.</summary>
-    public static RaftStoreClient Hasty(TimeSpan timeout, params Uri[] endpoints) => Plain(new RaftStoreClientOptions
-    {
-        Endpoints = endpoints,
-        ClusterId = "c1",
-        Timeout = timeout,
-        AttemptTimeout = timeout / 3,
-        ConnectTimeout = TimeSpan.FromSeconds(30),
-        RetryDelay = TimeSpan.FromMilliseconds(1),
-    });
+    public static RaftStoreClient Hasty(TimeSpan timeout, params Uri[] endpoints) =>
+        Plain(
+            new RaftStoreClientOptions
+            {
+                Endpoints = endpoints,
+                ClusterId = "c1",
+                Timeout = timeout,
+                AttemptTimeout = timeout / 3,
+                ConnectTimeout = TimeSpan.FromSeconds(30),
+                RetryDelay = TimeSpan.FromMilliseconds(1),
+            }
+        );
 
     /// <summary>A client whose time passes only when the test says so, however slow the machine is.</summary>
-    public static RaftStoreClient OnClock(ManualClock clock, TimeSpan timeout, Uri endpoint) => Plain(new RaftStoreClientOptions
-    {
-        Endpoints = [endpoint],
-        ClusterId = "c1",
-        Timeout = timeout,
-        ConnectTimeout = TimeSpan.FromSeconds(30),
-        TimeProvider = clock,
-    });
+    public static RaftStoreClient OnClock(ManualClock clock, TimeSpan timeout, Uri endpoint) =>
+        Plain(
+            new RaftStoreClientOptions
+            {
+                Endpoints = [endpoint],
+                ClusterId = "c1",
+                Timeout = timeout,
+                ConnectTimeout = TimeSpan.FromSeconds(30),
+                TimeProvider = clock,
+            }
+        );
 
-    /// <summary>Runs a test with a short timeout. On a busy machine that may end before the servers have seen the call: then the test runs again with
-    /// twice the time.</summary>
+    /// <summary>
+    /// Runs a test with a short timeout. On a busy machine that may end before the servers have seen the call: then the
+    /// test runs again with twice the time.
+    /// </summary>
     /// <param name="test">Returns false if the servers had not seen the call in time.</param>
     public static async Task WithEnoughTimeAsync(Func<TimeSpan, Task<bool>> test)
     {
@@ -75,5 +86,6 @@ internal static class Clients
         }
     }
 
-    public static async Task<RaftStoreException> FailsAsync(Func<Task> call) => await Assert.ThrowsAsync<RaftStoreException>(call);
+    public static async Task<RaftStoreException> FailsAsync(Func<Task> call) =>
+        await Assert.ThrowsAsync<RaftStoreException>(call);
 }

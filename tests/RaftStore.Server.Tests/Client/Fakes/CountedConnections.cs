@@ -13,15 +13,16 @@ internal sealed class CountedConnections
     /// <summary>The most connections that were opened to one node, including those that are closed again.</summary>
     public int MostToOneNode => _ports.CountBy(port => port).Max(node => node.Value);
 
-    public void Attach(RaftStoreClientOptions options) => options.ConfigureHandler = handler =>
-    {
-        Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> connect = handler.ConnectCallback!;
-        handler.ConnectCallback = async (context, cancellationToken) =>
+    public void Attach(RaftStoreClientOptions options) =>
+        options.ConfigureHandler = handler =>
         {
-            _ports.Enqueue(context.DnsEndPoint.Port);
-            await Gate.WaitAsync(cancellationToken);
-            return await connect(context, cancellationToken);
+            Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> connect = handler.ConnectCallback!;
+            handler.ConnectCallback = async (context, cancellationToken) =>
+            {
+                _ports.Enqueue(context.DnsEndPoint.Port);
+                await Gate.WaitAsync(cancellationToken);
+                return await connect(context, cancellationToken);
+            };
+            return handler;
         };
-        return handler;
-    };
 }

@@ -1,6 +1,8 @@
 namespace RaftStore.Client.Tests.Fakes;
 
-/// <summary>A clock that moves only when a test says so. Its timers run in real time, unless <see cref="AreTimersStarved"/>.</summary>
+/// <summary>
+/// A clock that moves only when a test says so. Its timers run in real time, unless <see cref="AreTimersStarved"/>.
+/// </summary>
 internal sealed class ManualClock : TimeProvider
 {
     private long _ticks;
@@ -17,7 +19,5 @@ internal sealed class ManualClock : TimeProvider
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         base.CreateTimer(AreTimersStarved ? Ignore : callback, state, dueTime, period);
 
-    private static void Ignore(object? state)
-    {
-    }
+    private static void Ignore(object? state) { }
 }

@@ -5,7 +5,9 @@ using RaftStore.Client.Tests.Fakes;
 namespace RaftStore.Client.Tests.Keys;
 
 /// <summary>Concurrent gets share a request, and each still has the result that it would have alone.</summary>
-/// <remarks>Gets are not combined while they are traced, so these tests must not run beside the telemetry tests.</remarks>
+/// <remarks>
+/// Gets are not combined while they are traced, so these tests must not run beside the telemetry tests.
+/// </remarks>
 [Collection(nameof(TelemetryTests))]
 public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDisposable
 {
@@ -90,7 +92,10 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
     {
         using CancellationTokenSource cancellation = new();
         await StallAsync();
-        (Task cancelled, Task<StoreEntry?> other) = (_reader.GetAsync("app/missing", cancellation.Token), _reader.GetAsync("app/missing"));
+        (Task cancelled, Task<StoreEntry?> other) = (
+            _reader.GetAsync("app/missing", cancellation.Token),
+            _reader.GetAsync("app/missing")
+        );
 
         await cancellation.CancelAsync();
 
@@ -127,7 +132,9 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
         Assert.Equal(["/v1/txn", "/v1/txn"], _sent);
     }
 
-    /// <summary>Begins two gets that wait for the gate, so that further gets queue up. The reader may read only <c>app/</c>.</summary>
+    /// <summary>
+    /// Begins two gets that wait for the gate, so that further gets queue up. The reader may read only <c>app/</c>.
+    /// </summary>
     private async Task StallAsync()
     {
         await _reader.GetRevisionAsync();
@@ -143,7 +150,10 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
 
     private sealed class Network(GetBatcherTests test) : DelegatingHandler
     {
-        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        protected override async Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
             (string host, string path) = (request.RequestUri!.Host, request.RequestUri.AbsolutePath);
             if (path is "/v1/kv/app/gate" or "/v1/txn")
@@ -158,7 +168,9 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
                 test._frozenHost ??= test._freezesAtBatch ? host : null;
             }
 
-            await (host == test._frozenHost ? new TaskCompletionSource().Task : Task.CompletedTask).WaitAsync(cancellationToken);
+            await (host == test._frozenHost ? new TaskCompletionSource().Task : Task.CompletedTask).WaitAsync(
+                cancellationToken
+            );
             return await base.SendAsync(request, cancellationToken);
         }
     }

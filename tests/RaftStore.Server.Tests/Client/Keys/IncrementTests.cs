@@ -2,8 +2,10 @@ using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Keys;
 
-/// <summary>The model is INCRBY of Redis 7 (https://redis.io/commands/incrby): a missing key is 0, the TTL stays, and a bad value or an overflow changes
-/// nothing.</summary>
+/// <summary>
+/// The model is INCRBY of Redis 7 (https://redis.io/commands/incrby): a missing key is 0, the TTL stays, and a bad
+/// value or an overflow changes nothing.
+/// </summary>
 public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithUsers>
 {
     private readonly string _key = $"app/{Guid.NewGuid():N}";
@@ -18,9 +20,15 @@ public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithU
             return send();
         });
 
-        Assert.Equal(1, await client.IncrementAsync(_key, 1, new IncrementOptions { InitialTtl = TimeSpan.FromHours(1) }));
+        Assert.Equal(
+            1,
+            await client.IncrementAsync(_key, 1, new IncrementOptions { InitialTtl = TimeSpan.FromHours(1) })
+        );
         long lease = (await node.Root.GetAsync(_key))!.Lease;
-        Assert.Equal(-4, await client.IncrementAsync(_key, -5, new IncrementOptions { InitialTtl = TimeSpan.FromHours(2) }));
+        Assert.Equal(
+            -4,
+            await client.IncrementAsync(_key, -5, new IncrementOptions { InitialTtl = TimeSpan.FromHours(2) })
+        );
         Assert.Equal(-3, await client.WithPrefix("app/").IncrementAsync(_key[4..]));
 
         Assert.Equal(3, requests);
@@ -37,7 +45,8 @@ public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithU
     public async Task Increment_HundredsAtOnceFromThreeClients_GivesEachNumberOnce()
     {
         const int Count = 900;
-        await using RaftStoreClient first = Connect(), second = Connect();
+        await using RaftStoreClient first = Connect(),
+            second = Connect();
         RaftStoreClient[] clients = [first, second, node.Root];
 
         long[] numbers = await Concurrently.RunAsync(Count, i => clients[i % 3].IncrementAsync(_key));
@@ -53,7 +62,10 @@ public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithU
         Assert.Equal((RaftStoreErrorCode.NotANumber, WriteOutcome.NotApplied), (bad.Code, bad.Outcome));
 
         await node.Root.PutAsync(_key, long.MaxValue - 1);
-        Assert.Equal(RaftStoreErrorCode.Overflow, (await Clients.FailsAsync(() => node.Root.IncrementAsync(_key, 2))).Code);
+        Assert.Equal(
+            RaftStoreErrorCode.Overflow,
+            (await Clients.FailsAsync(() => node.Root.IncrementAsync(_key, 2))).Code
+        );
         Assert.Equal(long.MaxValue, await node.Root.IncrementAsync(_key));
         Assert.Equal(-1, await node.Root.IncrementAsync(_key, long.MinValue));
 
@@ -68,7 +80,9 @@ public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithU
         await using RaftStoreClient client = Connect(async send =>
         {
             HttpResponseMessage response = await send();
-            return Interlocked.Increment(ref requests) == 1 ? throw new HttpRequestException("lost", new IOException()) : response;
+            return Interlocked.Increment(ref requests) == 1
+                ? throw new HttpRequestException("lost", new IOException())
+                : response;
         });
 
         Assert.Equal(1, await client.IncrementAsync(_key));
@@ -81,21 +95,32 @@ public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithU
         ILockHandle held = await node.Root.Locks.AcquireAsync(_key);
         await held.DisposeAsync();
 
-        Task<long> plain = node.Root.IncrementAsync(_key), fenced = node.Root.IncrementAsync(_key, 10, new IncrementOptions { Fence = held.Fence });
+        Task<long> plain = node.Root.IncrementAsync(_key),
+            fenced = node.Root.IncrementAsync(_key, 10, new IncrementOptions { Fence = held.Fence });
 
         Assert.Equal(RaftStoreErrorCode.FenceFailed, (await Clients.FailsAsync(() => fenced)).Code);
         Assert.Equal(1, await plain);
     }
 
     /// <param name="onKeys">Handles the increments.</param>
-    private RaftStoreClient Connect(Func<Func<Task<HttpResponseMessage>>, Task<HttpResponseMessage>>? onKeys = null) => node.Connect(options =>
-        (options.Token, options.ConfigureHandler) = (node.AppToken, handler => onKeys is null ? handler : new Interceptor(handler, onKeys)));
+    private RaftStoreClient Connect(Func<Func<Task<HttpResponseMessage>>, Task<HttpResponseMessage>>? onKeys = null) =>
+        node.Connect(options =>
+            (options.Token, options.ConfigureHandler) = (node.AppToken, handler =>
+                onKeys is null ? handler : new Interceptor(handler, onKeys)
+            )
+        );
 
-    private sealed class Interceptor(HttpMessageHandler inner, Func<Func<Task<HttpResponseMessage>>, Task<HttpResponseMessage>> onKeys)
-        : DelegatingHandler(inner)
+    private sealed class Interceptor(
+        HttpMessageHandler inner,
+        Func<Func<Task<HttpResponseMessage>>, Task<HttpResponseMessage>> onKeys
+    ) : DelegatingHandler(inner)
     {
-        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
+        protected override Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        ) =>
             request.RequestUri!.Segments is [_, _, "increment", ..]
-                ? onKeys(() => base.SendAsync(request, cancellationToken)) : base.SendAsync(request, cancellationToken);
+                ? onKeys(() => base.SendAsync(request, cancellationToken))
+                : base.SendAsync(request, cancellationToken);
     }
 }

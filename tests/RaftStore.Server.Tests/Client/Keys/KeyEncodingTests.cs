@@ -79,9 +79,11 @@ public sealed class KeyEncodingTests
         Assert.Equal(expected, RequestTarget.Of(KeyRange.Prefix(prefix)).ToString());
 
     [Fact]
-    public void Range_StartAndEnd_AreBothGiven() => Assert.Equal(
-        "/v1/kv?start=a&end64=_w&limit=5",
-        RequestTarget.Of(KeyRange.Between("a"u8.ToArray(), new byte[] { 0xFF })).Add("limit", "5").ToString());
+    public void Range_StartAndEnd_AreBothGiven() =>
+        Assert.Equal(
+            "/v1/kv?start=a&end64=_w&limit=5",
+            RequestTarget.Of(KeyRange.Between("a"u8.ToArray(), new byte[] { 0xFF })).Add("limit", "5").ToString()
+        );
 
     /// <summary>The contract: the rest of the raw target up to '?', percent-decoded exactly once; or key64.</summary>
     private static byte[] DecodeAsTheContractSays(string target)

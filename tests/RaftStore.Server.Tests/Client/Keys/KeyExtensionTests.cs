@@ -26,7 +26,10 @@ public sealed class KeyExtensionTests(NodeWithUsers node) : IClassFixture<NodeWi
     {
         await node.Root.IncrementAsync(_key);
 
-        await Task.WhenAll(RepeatAsync(() => node.Root.IncrementAsync(_key)), RepeatAsync(() => node.Root.SetTtlAsync(_key, TimeSpan.FromHours(1))));
+        await Task.WhenAll(
+            RepeatAsync(() => node.Root.IncrementAsync(_key)),
+            RepeatAsync(() => node.Root.SetTtlAsync(_key, TimeSpan.FromHours(1)))
+        );
 
         Assert.Equal("31", await node.Root.GetStringAsync(_key));
 
@@ -59,6 +62,9 @@ public sealed class KeyExtensionTests(NodeWithUsers node) : IClassFixture<NodeWi
         Assert.Equal(["Put 3 root"], await HistoryAsync());
 
         ValueTask<string[]> HistoryAsync() =>
-            node.Root.GetHistoryAsync(_key).Select(change => $"{change.Kind} {change.Entry.Value} {change.Entry.LastChange?.Author}").ToArrayAsync();
+            node
+                .Root.GetHistoryAsync(_key)
+                .Select(change => $"{change.Kind} {change.Entry.Value} {change.Entry.LastChange?.Author}")
+                .ToArrayAsync();
     }
 }

@@ -4,7 +4,10 @@ using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Retries;
 
-/// <summary>Calls that wait in the client, and the budget for retries. The node is a handler that the test controls, and time passes only on demand.</summary>
+/// <summary>
+/// Calls that wait in the client, and the budget for retries. The node is a handler that the test controls, and time
+/// passes only on demand.
+/// </summary>
 public sealed class CallQueueTests : IAsyncDisposable
 {
     /// <summary>How many writes run at a time over HTTP/1.1.</summary>
@@ -18,10 +21,15 @@ public sealed class CallQueueTests : IAsyncDisposable
     private int _puts;
 
     public CallQueueTests() => _client = Clients.Default([new("http://127.0.0.1:1")], options =>
-    {
-        (options.ExactlyOnce, options.UseHttp2, options.Timeout, options.TimeProvider) = (false, false, TimeSpan.FromSeconds(10), _clock);
-        options.ConfigureHandler = inner => new Node(this) { InnerHandler = inner };
-    });
+        {
+            (options.ExactlyOnce, options.UseHttp2, options.Timeout, options.TimeProvider) = (
+                false,
+                false,
+                TimeSpan.FromSeconds(10),
+                _clock
+            );
+            options.ConfigureHandler = inner => new Node(this) { InnerHandler = inner };
+        });
 
     private int Puts => Volatile.Read(ref _puts);
 
@@ -54,7 +62,10 @@ public sealed class CallQueueTests : IAsyncDisposable
         _clock.Advance(TimeSpan.FromSeconds(9));
 
         RaftStoreException failure = await Clients.FailsAsync(() => queued);
-        Assert.Equal((RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, Slots), (failure.Code, failure.Outcome, Puts));
+        Assert.Equal(
+            (RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, Slots),
+            (failure.Code, failure.Outcome, Puts)
+        );
     }
 
     [Fact]
@@ -65,9 +76,15 @@ public sealed class CallQueueTests : IAsyncDisposable
         Task cancelled = _client.PutAsync("k", "v", cancellationToken: cancellation.Token);
 
         await cancellation.CancelAsync();
-        Assert.Equal(WriteOutcome.NotApplied, (await Assert.ThrowsAsync<RaftStoreCanceledException>(() => cancelled)).Outcome);
+        Assert.Equal(
+            WriteOutcome.NotApplied,
+            (await Assert.ThrowsAsync<RaftStoreCanceledException>(() => cancelled)).Outcome
+        );
         await _client.DisposeAsync();
-        Assert.Equal(WriteOutcome.NotApplied, (await Assert.ThrowsAsync<RaftStoreDisposedException>(() => disposed)).Outcome);
+        Assert.Equal(
+            WriteOutcome.NotApplied,
+            (await Assert.ThrowsAsync<RaftStoreDisposedException>(() => disposed)).Outcome
+        );
     }
 
     [Fact]
@@ -99,7 +116,9 @@ public sealed class CallQueueTests : IAsyncDisposable
         await Eventually.HoldsAsync("the budget is used up", () => Puts >= Slots + RetryBudget.MaxTokens);
 
         _clock.Advance(TimeSpan.FromSeconds(1));
-        await Eventually.HoldsAsync("the new tokens are used up", () => Puts >= Slots + RetryBudget.MaxTokens + RetryBudget.TokensPerSecond);
+        await Eventually.HoldsAsync("the new tokens are used up", () =>
+            Puts >= Slots + RetryBudget.MaxTokens + RetryBudget.TokensPerSecond
+        );
         Assert.Equal(Slots + RetryBudget.MaxTokens + RetryBudget.TokensPerSecond, Puts);
 
         // Two tokens are enough for all calls, because each success earns more.
@@ -112,7 +131,10 @@ public sealed class CallQueueTests : IAsyncDisposable
 
     private sealed class Node(CallQueueTests test) : DelegatingHandler
     {
-        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        protected override async Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
             if (request.Method != HttpMethod.Put)
             {
@@ -129,7 +151,8 @@ public sealed class CallQueueTests : IAsyncDisposable
                 await held.Task.WaitAsync(cancellationToken);
             }
 
-            string body = status == HttpStatusCode.OK ? """{"revision":7,"version":1}""" : """{"outcome":"not-applied"}""";
+            string body =
+                status == HttpStatusCode.OK ? """{"revision":7,"version":1}""" : """{"outcome":"not-applied"}""";
             return new(status) { Content = new StringContent(body) };
         }
     }

@@ -43,53 +43,63 @@ public sealed class ReadRetryTests
     }
 
     [Fact]
-    public Task Get_NodeSilent_NextIsAsked() => Clients.WithEnoughTimeAsync(async timeout =>
-    {
-        using var silent = new ScriptedServer(Reply.Silence);
-        using var server = new ScriptedServer(Reply.Value("hello", 3));
-        using var client = Clients.Plain(new RaftStoreClientOptions
+    public Task Get_NodeSilent_NextIsAsked() =>
+        Clients.WithEnoughTimeAsync(async timeout =>
         {
-            Endpoints = [silent.Endpoint, server.Endpoint],
-            ClusterId = "c1",
-            Timeout = Eventually.Deadline,
-            AttemptTimeout = timeout / 5,
+            using var silent = new ScriptedServer(Reply.Silence);
+            using var server = new ScriptedServer(Reply.Value("hello", 3));
+            using var client = Clients.Plain(
+                new RaftStoreClientOptions
+                {
+                    Endpoints = [silent.Endpoint, server.Endpoint],
+                    ClusterId = "c1",
+                    Timeout = Eventually.Deadline,
+                    AttemptTimeout = timeout / 5,
+                }
+            );
+
+            Assert.NotNull((await client.ReadAsync("k")).Entry);
+            return silent.Requests.Count > 0;
         });
 
-        Assert.NotNull((await client.ReadAsync("k")).Entry);
-        return silent.Requests.Count > 0;
-    });
-
     [Fact]
-    public Task Get_OneRefusesOthersSilent_ReportsTheRefusal() => Clients.WithEnoughTimeAsync(async timeout =>
-    {
-        using var silent = new ScriptedServer(Reply.Silence);
-        using var refusing = new ScriptedServer(Reply.Problem(503, "no-leader", null));
-        using RaftStoreClient client = Clients.Hasty(timeout, silent.Endpoint, refusing.Endpoint, ScriptedServer.RefusingEndpoint());
-
-        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
-
-        // The client asks again after it has received a refusal.
-        if (refusing.Requests.Count < 2)
+    public Task Get_OneRefusesOthersSilent_ReportsTheRefusal() =>
+        Clients.WithEnoughTimeAsync(async timeout =>
         {
-            return false;
-        }
+            using var silent = new ScriptedServer(Reply.Silence);
+            using var refusing = new ScriptedServer(Reply.Problem(503, "no-leader", null));
+            using RaftStoreClient client = Clients.Hasty(
+                timeout,
+                silent.Endpoint,
+                refusing.Endpoint,
+                ScriptedServer.RefusingEndpoint()
+            );
 
-        Assert.Equal((503, "urn:raftstore:error:no-leader"), (failure.Status, failure.Type));
-        return true;
-    });
+            RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
+
+            // The client asks again after it has received a refusal.
+            if (refusing.Requests.Count < 2)
+            {
+                return false;
+            }
+
+            Assert.Equal((503, "urn:raftstore:error:no-leader"), (failure.Status, failure.Type));
+            return true;
+        });
 
     [Fact]
-    public Task Get_NobodyRespondsInTime_IsNotApplied() => Clients.WithEnoughTimeAsync(async timeout =>
-    {
-        using var silent = new ScriptedServer(Reply.Silence);
-        using RaftStoreClient client = Clients.Hasty(timeout, silent.Endpoint);
+    public Task Get_NobodyRespondsInTime_IsNotApplied() =>
+        Clients.WithEnoughTimeAsync(async timeout =>
+        {
+            using var silent = new ScriptedServer(Reply.Silence);
+            using RaftStoreClient client = Clients.Hasty(timeout, silent.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
+            RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
-        // On a busy machine, the time can end before the client has sent its request.
-        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
-        return failure.Message.Contains("did not respond in time");
-    });
+            // On a busy machine, the time can end before the client has sent its request.
+            Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
+            return failure.Message.Contains("did not respond in time");
+        });
 
     [Theory]
     [InlineData(400)]
@@ -143,12 +153,14 @@ public sealed class ReadRetryTests
     public async Task Get_ResponseLargerThanTheLimit_IsRefused()
     {
         using var server = new ScriptedServer(Reply.Value(new string('x', 5000), 3));
-        using var client = Clients.Plain(new RaftStoreClientOptions
-        {
-            Endpoints = [server.Endpoint],
-            Timeout = Eventually.Deadline,
-            MaxResponseBytes = 4999,
-        });
+        using var client = Clients.Plain(
+            new RaftStoreClientOptions
+            {
+                Endpoints = [server.Endpoint],
+                Timeout = Eventually.Deadline,
+                MaxResponseBytes = 4999,
+            }
+        );
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
@@ -160,13 +172,15 @@ public sealed class ReadRetryTests
     {
         long? firstAt = null;
         long waited = 0;
-        using var server = new ScriptedServer((_, before) =>
-        {
-            long now = Environment.TickCount64;
-            firstAt ??= now;
-            waited = now - firstAt.Value;
-            return before == 0 ? Reply.Problem(429, "rate", null, "Retry-After: 1") : Reply.Value("v", 3);
-        });
+        using var server = new ScriptedServer(
+            (_, before) =>
+            {
+                long now = Environment.TickCount64;
+                firstAt ??= now;
+                waited = now - firstAt.Value;
+                return before == 0 ? Reply.Problem(429, "rate", null, "Retry-After: 1") : Reply.Value("v", 3);
+            }
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.ReadAsync("k");
@@ -181,7 +195,9 @@ public sealed class ReadRetryTests
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         NodeStatus status = await client.Maintenance.StatusAsync(server.Endpoint);
-        RaftStoreException failure = await Clients.FailsAsync(() => client.Maintenance.StatusAsync(ScriptedServer.RefusingEndpoint()));
+        RaftStoreException failure = await Clients.FailsAsync(() =>
+            client.Maintenance.StatusAsync(ScriptedServer.RefusingEndpoint())
+        );
 
         Assert.Equal("n1", status.Name);
         Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);

@@ -37,7 +37,9 @@ public sealed class SessionTests
     {
         ManualClock clock = new();
         using ScriptedServer server = Node(_ => Written);
-        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => options.TimeProvider = clock);
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options =>
+            options.TimeProvider = clock
+        );
 
         foreach (int minutes in (int[])[0, 8, 8, 10])
         {
@@ -54,11 +56,17 @@ public sealed class SessionTests
     [InlineData(403, "forbidden", "not-applied", WriteOutcome.Unknown)]
     [InlineData(412, "fence-failed", "not-applied", WriteOutcome.NotApplied)]
     [InlineData(409, "result-forgotten", "unknown", WriteOutcome.Applied)]
-    public async Task Put_ResponseLostThenRefused_HasTheOutcomeOfAllAttempts(int status, string type, string said, WriteOutcome expected)
+    public async Task Put_ResponseLostThenRefused_HasTheOutcomeOfAllAttempts(
+        int status,
+        string type,
+        string said,
+        WriteOutcome expected
+    )
     {
         using ScriptedServer server = Node(put => put == 0 ? Reply.Close : Reply.Problem(status, type, said));
-        await using RaftStoreClient client = Clients.Default(
-            [server.Endpoint], options => options.CredentialProvider = _ => new(RaftStoreCredentials.FromToken("t")));
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options =>
+            options.CredentialProvider = _ => new(RaftStoreCredentials.FromToken("t"))
+        );
 
         Assert.Equal(expected, (await Clients.FailsAsync(() => client.PutAsync("k", "1"))).Outcome);
 
@@ -68,7 +76,9 @@ public sealed class SessionTests
     [Fact]
     public async Task Put_OnlyEverRefused_IsNotAppliedAlthoughTheServerCannotKnow()
     {
-        using ScriptedServer server = Node(put => put == 0 ? Reply.Problem(503, "no-leader", "unknown") : Reply.Problem(507, "disk-full", "unknown"));
+        using ScriptedServer server = Node(put =>
+            put == 0 ? Reply.Problem(503, "no-leader", "unknown") : Reply.Problem(507, "disk-full", "unknown")
+        );
         await using RaftStoreClient client = Clients.Default([server.Endpoint]);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "1"));
@@ -79,8 +89,12 @@ public sealed class SessionTests
     [Fact]
     public async Task Put_NoSessionAllowed_IsRepeatedWithARandomKey()
     {
-        using ScriptedServer server = new((request, before) =>
-            request.Target == "/v1/sessions" ? Reply.Problem(507, "lease-limit", "not-applied") : before == 1 ? Reply.Close : Written);
+        using ScriptedServer server = new(
+            (request, before) =>
+                request.Target == "/v1/sessions" ? Reply.Problem(507, "lease-limit", "not-applied")
+                : before == 1 ? Reply.Close
+                : Written
+        );
         await using RaftStoreClient client = Clients.Default([server.Endpoint]);
 
         await client.PutAsync("k", "1");
@@ -93,7 +107,10 @@ public sealed class SessionTests
     public async Task Delete_ManyWithoutASession_OnlyTheFirstHaveAKey()
     {
         using ScriptedServer server = new(request =>
-            request.Method == "POST" ? Reply.Problem(507, "quota-reached", "not-applied") : Reply.Json(200, """{"revision":7,"deleted":1}"""));
+            request.Method == "POST"
+                ? Reply.Problem(507, "quota-reached", "not-applied")
+                : Reply.Json(200, """{"revision":7,"deleted":1}""")
+        );
         await using RaftStoreClient client = Clients.Default([server.Endpoint]);
 
         for (int i = 0; i < 300; i++)
@@ -109,7 +126,10 @@ public sealed class SessionTests
     public async Task Put_RefusedBehindAProxy_IsUnknown()
     {
         using ScriptedServer server = Node(put =>
-            put == 0 ? Reply.Problem(503, "no-leader", "unknown", "Server: nginx") : Reply.Problem(403, "forbidden", "not-applied"));
+            put == 0
+                ? Reply.Problem(503, "no-leader", "unknown", "Server: nginx")
+                : Reply.Problem(403, "forbidden", "not-applied")
+        );
         await using RaftStoreClient client = Clients.Default([server.Endpoint]);
 
         Assert.Equal(WriteOutcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("k", "1"))).Outcome);
@@ -126,11 +146,18 @@ public sealed class SessionTests
         });
         await using RaftStoreClient client = Clients.Default([server.Endpoint]);
 
-        RaftStoreCanceledException sent = await Assert.ThrowsAsync<RaftStoreCanceledException>(() => client.PutAsync("k", "1", cancellation.Token));
-        RaftStoreCanceledException unsent = await Assert.ThrowsAsync<RaftStoreCanceledException>(() => client.PutAsync("k", "2", cancellation.Token));
+        RaftStoreCanceledException sent = await Assert.ThrowsAsync<RaftStoreCanceledException>(() =>
+            client.PutAsync("k", "1", cancellation.Token)
+        );
+        RaftStoreCanceledException unsent = await Assert.ThrowsAsync<RaftStoreCanceledException>(() =>
+            client.PutAsync("k", "2", cancellation.Token)
+        );
         await client.PutAsync("k", "3");
 
-        Assert.Equal((WriteOutcome.Unknown, WriteOutcome.NotApplied, cancellation.Token), (sent.Outcome, unsent.Outcome, sent.CancellationToken));
+        Assert.Equal(
+            (WriteOutcome.Unknown, WriteOutcome.NotApplied, cancellation.Token),
+            (sent.Outcome, unsent.Outcome, sent.CancellationToken)
+        );
         Assert.Equal(["1.1", "1.2 ack 1"], Keys(server));
     }
 
@@ -144,8 +171,14 @@ public sealed class SessionTests
 
         await client.DisposeAsync();
 
-        Assert.Equal(WriteOutcome.Unknown, (await Assert.ThrowsAsync<RaftStoreDisposedException>(() => running)).Outcome);
-        Assert.Equal(WriteOutcome.NotApplied, (await Assert.ThrowsAsync<RaftStoreDisposedException>(() => client.PutAsync("k", "2"))).Outcome);
+        Assert.Equal(
+            WriteOutcome.Unknown,
+            (await Assert.ThrowsAsync<RaftStoreDisposedException>(() => running)).Outcome
+        );
+        Assert.Equal(
+            WriteOutcome.NotApplied,
+            (await Assert.ThrowsAsync<RaftStoreDisposedException>(() => client.PutAsync("k", "2"))).Outcome
+        );
     }
 
     [Fact]
@@ -176,9 +209,15 @@ public sealed class SessionTests
     {
         await using RaftStoreClient client = Clients.Default([ScriptedServer.RefusingEndpoint()]);
 
-        await Assert.ThrowsAsync<ArgumentException>(() => client.PutAsync("k", "v", new PutOptions { IdempotencyKey = key }));
-        await Assert.ThrowsAsync<ArgumentException>(() => client.DeleteAsync("k", new DeleteOptions { IdempotencyKey = key }));
-        await Assert.ThrowsAsync<ArgumentException>(() => client.Txn().WithIdempotencyKey(key).Put("k", "v").CommitAsync());
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            client.PutAsync("k", "v", new PutOptions { IdempotencyKey = key })
+        );
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            client.DeleteAsync("k", new DeleteOptions { IdempotencyKey = key })
+        );
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            client.Txn().WithIdempotencyKey(key).Put("k", "v").CommitAsync()
+        );
     }
 
     [Fact]
@@ -186,27 +225,41 @@ public sealed class SessionTests
     {
         int fetched = 0;
         using ScriptedServer server = new(request =>
-            request.Headers["Authorization"] == "Bearer t1" ? Reply.Problem(401, "unauthenticated", null) : Reply.Value("v", 1));
-        await using RaftStoreClient client = Clients.Default(
-            [server.Endpoint], options => options.CredentialProvider = _ => new(RaftStoreCredentials.FromToken($"t{Interlocked.Increment(ref fetched)}")));
+            request.Headers["Authorization"] == "Bearer t1"
+                ? Reply.Problem(401, "unauthenticated", null)
+                : Reply.Value("v", 1)
+        );
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options =>
+            options.CredentialProvider = _ =>
+                new(RaftStoreCredentials.FromToken($"t{Interlocked.Increment(ref fetched)}"))
+        );
 
         Assert.All(await Concurrently.RunAsync(8, _ => client.GetStringAsync("k")), value => Assert.Equal("v", value));
 
         Assert.Equal(2, fetched);
     }
 
-    /// <summary>A node that numbers its sessions from 1, and gives each put to the script with the number of earlier puts.</summary>
+    /// <summary>
+    /// A node that numbers its sessions from 1, and gives each put to the script with the number of earlier puts.
+    /// </summary>
     private static ScriptedServer Node(Func<int, Reply> script)
     {
         (int sessions, int puts) = (0, 0);
-        return new ScriptedServer(request => request.Method switch
-        {
-            "POST" => Reply.Json(200, $$"""{"id":"{{Interlocked.Increment(ref sessions)}}","ttl":"10m"}"""),
-            "PUT" => script(Interlocked.Increment(ref puts) - 1),
-            _ => Reply.Json(200, """{"revision":7,"deleted":0}"""),
-        });
+        return new ScriptedServer(request =>
+            request.Method switch
+            {
+                "POST" => Reply.Json(200, $$"""{"id":"{{Interlocked.Increment(ref sessions)}}","ttl":"10m"}"""),
+                "PUT" => script(Interlocked.Increment(ref puts) - 1),
+                _ => Reply.Json(200, """{"revision":7,"deleted":0}"""),
+            }
+        );
     }
 
-    private static IEnumerable<string> Keys(ScriptedServer server) => server.Requests.Where(request => request.Method == "PUT").Select(put =>
-        put.Headers["Idempotency-Key"] + (put.Headers.TryGetValue("RaftStore-Session-Ack", out string? ack) ? $" ack {ack}" : ""));
+    private static IEnumerable<string> Keys(ScriptedServer server) =>
+        server
+            .Requests.Where(request => request.Method == "PUT")
+            .Select(put =>
+                put.Headers["Idempotency-Key"]
+                + (put.Headers.TryGetValue("RaftStore-Session-Ack", out string? ack) ? $" ack {ack}" : "")
+            );
 }

@@ -63,33 +63,38 @@ public sealed class WriteRetryTests
 
     [Theory]
     [MemberData(nameof(Writes))]
-    public Task Write_NoResponseInTime_IsUnknownAndSentOnce(string write) => Clients.WithEnoughTimeAsync(async timeout =>
-    {
-        using var server = new ScriptedServer(Reply.Silence);
-        using var other = new ScriptedServer(Reply.Json(200, Written));
-        using RaftStoreClient client = Clients.Hasty(timeout, server.Endpoint, other.Endpoint);
-
-        Exception? thrown = await Record.ExceptionAsync(() => RunAsync(client, write));
-
-        // On a busy machine, the client may give up the first node before it has sent anything, and succeed at the other.
-        if (server.Requests.Count == 0)
+    public Task Write_NoResponseInTime_IsUnknownAndSentOnce(string write) =>
+        Clients.WithEnoughTimeAsync(async timeout =>
         {
-            return false;
-        }
+            using var server = new ScriptedServer(Reply.Silence);
+            using var other = new ScriptedServer(Reply.Json(200, Written));
+            using RaftStoreClient client = Clients.Hasty(timeout, server.Endpoint, other.Endpoint);
 
-        RaftStoreException failure = Assert.IsType<RaftStoreException>(thrown);
-        Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
-        Assert.Contains("not respond in time", failure.Message);
-        Assert.Single(server.Requests);
-        Assert.Empty(other.Requests);
-        return true;
-    });
+            Exception? thrown = await Record.ExceptionAsync(() => RunAsync(client, write));
+
+            // On a busy machine, the client may give up the first node before it has sent anything, and succeed at the
+            // other.
+            if (server.Requests.Count == 0)
+            {
+                return false;
+            }
+
+            RaftStoreException failure = Assert.IsType<RaftStoreException>(thrown);
+            Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
+            Assert.Contains("not respond in time", failure.Message);
+            Assert.Single(server.Requests);
+            Assert.Empty(other.Requests);
+            return true;
+        });
 
     [Theory]
     [MemberData(nameof(Writes))]
     public async Task Write_ConnectionRefusedEverywhere_IsNotApplied(string write)
     {
-        using RaftStoreClient client = Clients.WithLongTimeouts(ScriptedServer.RefusingEndpoint(), ScriptedServer.RefusingEndpoint());
+        using RaftStoreClient client = Clients.WithLongTimeouts(
+            ScriptedServer.RefusingEndpoint(),
+            ScriptedServer.RefusingEndpoint()
+        );
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
 
@@ -116,9 +121,15 @@ public sealed class WriteRetryTests
     public void GiveUp_EndpointWithoutPort_NamesThePortThatWasTried()
     {
         FailedAttempts log = new();
-        log.Add(new Uri("http://127.0.0.1"), new(new SocketException((int)SocketError.ConnectionRefused), mayHaveBeenSent: false, timedOut: false));
+        log.Add(
+            new Uri("http://127.0.0.1"),
+            new(new SocketException((int)SocketError.ConnectionRefused), mayHaveBeenSent: false, timedOut: false)
+        );
 
-        Assert.Equal("127.0.0.1:80 refused the connection", log.GiveUp(new ClientCall(ApiRequest.Get("/"), default, default)).Message);
+        Assert.Equal(
+            "127.0.0.1:80 refused the connection",
+            log.GiveUp(new ClientCall(ApiRequest.Get("/"), default, default)).Message
+        );
     }
 
     [Fact]
@@ -137,12 +148,14 @@ public sealed class WriteRetryTests
     public async Task Put_TotalTimePassesWhileConnecting_IsNotApplied()
     {
         using var full = new FullBacklog();
-        using var client = Clients.Plain(new RaftStoreClientOptions
-        {
-            Endpoints = [full.Endpoint],
-            Timeout = TimeSpan.FromMilliseconds(200),
-            ConnectTimeout = TimeSpan.FromSeconds(30),
-        });
+        using var client = Clients.Plain(
+            new RaftStoreClientOptions
+            {
+                Endpoints = [full.Endpoint],
+                Timeout = TimeSpan.FromMilliseconds(200),
+                ConnectTimeout = TimeSpan.FromSeconds(30),
+            }
+        );
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", new string('v', 100_000)));
 
@@ -281,15 +294,18 @@ public sealed class WriteRetryTests
         });
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.PutAsync("k", "v", cancellationToken: cancellation.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            client.PutAsync("k", "v", cancellationToken: cancellation.Token)
+        );
     }
 
-    private static Task RunAsync(RaftStoreClient client, string write) => write switch
-    {
-        "put" => client.PutAsync("k", "v"),
-        "put-empty" => client.PutAsync("k", ""),
-        "delete" => client.DeleteAsync("k"),
-        "delete-range" => client.DeleteRangeAsync(KeyRange.Prefix("k")),
-        _ => throw new ArgumentException(write),
-    };
+    private static Task RunAsync(RaftStoreClient client, string write) =>
+        write switch
+        {
+            "put" => client.PutAsync("k", "v"),
+            "put-empty" => client.PutAsync("k", ""),
+            "delete" => client.DeleteAsync("k"),
+            "delete-range" => client.DeleteRangeAsync(KeyRange.Prefix("k")),
+            _ => throw new ArgumentException(write),
+        };
 }

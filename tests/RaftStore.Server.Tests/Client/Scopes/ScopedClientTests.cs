@@ -17,7 +17,10 @@ public sealed class ScopedClientTests(NodeWithUsers node) : IClassFixture<NodeWi
         byte[] last = [0xFF, 0xFF];
         await Scope.Txn().Put("../a", "1").Put("m", "2").Put(last, "3").CommitAsync();
 
-        Assert.Equal([(ByteSequence)"../a", (ByteSequence)"m", last], (await Scope.ListAsync("")).Entries.Select(entry => entry.Key));
+        Assert.Equal(
+            [(ByteSequence)"../a", (ByteSequence)"m", last],
+            (await Scope.ListAsync("")).Entries.Select(entry => entry.Key)
+        );
         Assert.Equal(2, await Scope.CountAsync(KeyRange.Between("m", default)));
         Assert.Equal(1, await Scope.CountAsync(KeyRange.Between(default, "m")));
         Assert.Equal(1, await Scope.CountAsync(KeyRange.Prefix(new byte[] { 0xFF })));
@@ -42,13 +45,23 @@ public sealed class ScopedClientTests(NodeWithUsers node) : IClassFixture<NodeWi
         await using ILeaseHandle lease = await store.Leases.HoldAsync(TimeSpan.FromMinutes(5));
 
         PutResult put = await store.PutAsync(key, "2", new PutOptions { WithPrevious = true, Lease = lease.Id });
-        TxnResult txn = await store.Txn().IfAbsent(key).Else().Nested(nested => nested.IfValue(key, "2").Get(KeyRange.Prefix(key))).CommitAsync();
+        TxnResult txn = await store
+            .Txn()
+            .IfAbsent(key)
+            .Else()
+            .Nested(nested => nested.IfValue(key, "2").Get(KeyRange.Prefix(key)))
+            .CommitAsync();
         KeyChange change = (await watch.FirstAsync()).Changes[0];
 
         ByteSequence[] keys =
         [
-            (await store.GetAsync(key))!.Key, put.Previous!.Key, txn.Operations[0].Nested!.Operations[0].Entry!.Key, change.Entry.Key, change.Previous!.Key,
-            (await store.Leases.GetAsync(lease.Id, withKeys: true))!.Keys![0], (await store.History.LogAsync(KeyRange.All).FirstAsync()).Changes[0].Key,
+            (await store.GetAsync(key))!.Key,
+            put.Previous!.Key,
+            txn.Operations[0].Nested!.Operations[0].Entry!.Key,
+            change.Entry.Key,
+            change.Previous!.Key,
+            (await store.Leases.GetAsync(lease.Id, withKeys: true))!.Keys![0],
+            (await store.History.LogAsync(KeyRange.All).FirstAsync()).Changes[0].Key,
             (await store.History.DiffAsync(KeyRange.All, first).SingleAsync()).After!.Key,
             (await store.History.PreviewRevertAsync(KeyRange.All, first)).LeasedKeys[0],
         ];
@@ -69,6 +82,9 @@ public sealed class ScopedClientTests(NodeWithUsers node) : IClassFixture<NodeWi
         await scope.Txn().Fenced(leader).Put("done", "1").CommitAsync();
         await node.Root.Txn().Fenced(leader).Put(_stem + "/done", "2").CommitAsync();
         await leader.ResignAsync();
-        Assert.Equal(RaftStoreErrorCode.FenceFailed, (await Clients.FailsAsync(() => scope.Txn().Fenced(leader).Put("done", "3").CommitAsync())).Code);
+        Assert.Equal(
+            RaftStoreErrorCode.FenceFailed,
+            (await Clients.FailsAsync(() => scope.Txn().Fenced(leader).Put("done", "3").CommitAsync())).Code
+        );
     }
 }

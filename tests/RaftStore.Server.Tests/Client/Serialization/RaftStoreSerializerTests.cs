@@ -12,12 +12,26 @@ public sealed partial class RaftStoreSerializerTests
     [InlineData(true)]
     public void RoundTrip_FieldsTuplesAndNaN_AreReadBack(bool isGenerated)
     {
-        RaftStoreSerializer serializer = isGenerated ? new RaftStoreJsonSerializer(Types.Default) : RaftStoreSerializer.Default;
-        Stock stock = new() { Count = 0, Name = null, Sizes = [2], Pair = (1, "a"), Ratio = double.NaN, Point = new(1, float.PositiveInfinity), When = null };
+        RaftStoreSerializer serializer = isGenerated
+            ? new RaftStoreJsonSerializer(Types.Default)
+            : RaftStoreSerializer.Default;
+        Stock stock = new()
+        {
+            Count = 0,
+            Name = null,
+            Sizes = [2],
+            Pair = (1, "a"),
+            Ratio = double.NaN,
+            Point = new(1, float.PositiveInfinity),
+            When = null,
+        };
 
         Stock read = serializer.Deserialize<Stock>(serializer.Serialize(stock));
 
-        Assert.Equal((0, null, (1, "a"), double.NaN, stock.Point, null), (read.Count, read.Name, read.Pair, read.Ratio, read.Point, read.When));
+        Assert.Equal(
+            (0, null, (1, "a"), double.NaN, stock.Point, null),
+            (read.Count, read.Name, read.Pair, read.Ratio, read.Point, read.When)
+        );
         Assert.Equal([2], read.Sizes);
         Assert.Null(serializer.Deserialize<Stock?>(serializer.Serialize<Stock?>(null)));
         Assert.Equal(3, serializer.Deserialize<Stock>("""{"count":3}""").Count);
@@ -36,16 +50,22 @@ public sealed partial class RaftStoreSerializerTests
     {
         Assert.Equal(0, RoundTrip(new Page(7)).Number);
         Assert.Equal("{}", RaftStoreSerializer.Default.Serialize<Animal>(new Dog("Rex")).ToString());
-        Assert.NotSame(StringComparer.OrdinalIgnoreCase, RoundTrip(new HashSet<string>(StringComparer.OrdinalIgnoreCase)).Comparer);
+        Assert.NotSame(
+            StringComparer.OrdinalIgnoreCase,
+            RoundTrip(new HashSet<string>(StringComparer.OrdinalIgnoreCase)).Comparer
+        );
         Assert.Equal(1, RoundTrip(new Stack<int>([1, 2])).Peek());
 
-        static T RoundTrip<T>(T value) => RaftStoreSerializer.Default.Deserialize<T>(RaftStoreSerializer.Default.Serialize(value));
+        static T RoundTrip<T>(T value) =>
+            RaftStoreSerializer.Default.Deserialize<T>(RaftStoreSerializer.Default.Serialize(value));
     }
 
     [Fact]
     public void TextAndBytes_WithAnySerializer_AreStoredAsTheyAre()
     {
-        RaftStoreJsonSerializer knowsNothing = new(new JsonSerializerOptions { TypeInfoResolver = JsonTypeInfoResolver.Combine() });
+        RaftStoreJsonSerializer knowsNothing = new(
+            new JsonSerializerOptions { TypeInfoResolver = JsonTypeInfoResolver.Combine() }
+        );
         byte[] bytes = "\"ä"u8.ToArray();
 
         Check("\"ä");
@@ -56,7 +76,10 @@ public sealed partial class RaftStoreSerializerTests
         Check(new Memory<byte>(bytes));
         Check(new ArraySegment<byte>(bytes));
         Assert.Throws<ArgumentNullException>(() => knowsNothing.Serialize<string?>(null));
-        Assert.Contains("JsonSerializerContext", Assert.Throws<NotSupportedException>(() => knowsNothing.Serialize(1)).Message);
+        Assert.Contains(
+            "JsonSerializerContext",
+            Assert.Throws<NotSupportedException>(() => knowsNothing.Serialize(1)).Message
+        );
 
         void Check<T>(T value)
         {
@@ -71,9 +94,7 @@ public sealed partial class RaftStoreSerializerTests
 
     private sealed class Page
     {
-        public Page()
-        {
-        }
+        public Page() { }
 
         public Page(int number) => Number = number;
 

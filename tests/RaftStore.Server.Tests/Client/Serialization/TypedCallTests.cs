@@ -10,7 +10,11 @@ public sealed class TypedCallTests(NodeWithUsers node) : IClassFixture<NodeWithU
     public async Task TypedCalls_ThroughAScope_UseTheSerializerOfTheOptions()
     {
         await using RaftStoreClient client = node.Connect(options =>
-            (options.Token, options.Serializer) = (node.AppToken, new RaftStoreJsonSerializer(JsonSerializerOptions.Web)));
+            (options.Token, options.Serializer) = (
+                node.AppToken,
+                new RaftStoreJsonSerializer(JsonSerializerOptions.Web)
+            )
+        );
         IRaftStoreClient store = client.WithPrefix(_prefix);
 
         await store.PutAsync("a", new Cart(1));
@@ -22,7 +26,10 @@ public sealed class TypedCallTests(NodeWithUsers node) : IClassFixture<NodeWithU
         Assert.Equal(new Cart(20), (await store.GetAsync<Cart>("b"))!.Value);
         Assert.NotNull(await store.GetTtlAsync("b"));
         Assert.Null(await store.GetAsync<Cart>("missing"));
-        Assert.Equal(["a=1", "b=20", "c=3"], (await store.ListAsync<Cart>(KeyRange.All)).Entries.Select(entry => $"{entry.Key}={entry.Value.Items}"));
+        Assert.Equal(
+            ["a=1", "b=20", "c=3"],
+            (await store.ListAsync<Cart>(KeyRange.All)).Entries.Select(entry => $"{entry.Key}={entry.Value.Items}")
+        );
     }
 
     [Fact]
@@ -36,7 +43,10 @@ public sealed class TypedCallTests(NodeWithUsers node) : IClassFixture<NodeWithU
         await store.Txn().IfValue("1", "x").Put("4", "x").CommitAsync();
         await store.UpdateAsync<string>("5", text => text + "x");
 
-        Assert.Equal(["x", "x", "x", "x", "x"], (await store.ListAsync("")).Entries.Select(entry => entry.Value.ToString()));
+        Assert.Equal(
+            ["x", "x", "x", "x", "x"],
+            (await store.ListAsync("")).Entries.Select(entry => entry.Value.ToString())
+        );
     }
 
     [Fact]
@@ -44,7 +54,9 @@ public sealed class TypedCallTests(NodeWithUsers node) : IClassFixture<NodeWithU
     {
         IRaftStoreClient store = node.Root.WithPrefix(_prefix);
         await store.PutAsync("kept", new Cart(1));
-        await using IAsyncEnumerator<WatchUpdate<Cart>> updates = store.WatchAsync<Cart>(KeyRange.All).GetAsyncEnumerator();
+        await using IAsyncEnumerator<WatchUpdate<Cart>> updates = store
+            .WatchAsync<Cart>(KeyRange.All)
+            .GetAsyncEnumerator();
         await using IAsyncEnumerator<StoreView<Cart>> views = store.FollowAsync<Cart>("").GetAsyncEnumerator();
         Cart kept = (await NextAsync(views))["kept"].Value;
 

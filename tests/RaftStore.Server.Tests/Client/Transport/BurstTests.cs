@@ -8,16 +8,25 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     /// <summary>A get with options is never batched.</summary>
     private static readonly ReadOptions Alone = new();
 
-    // Defect: each call opened its own HTTP/1.1 connection, and the handshakes timed out. 200 calls opened 1,291 connections.
+    // Defect: each call opened its own HTTP/1.1 connection, and the handshakes timed out. 200 calls opened 1,291
+    // connections.
     [Theory]
     [InlineData(true, 2)]
     [InlineData(false, 80)]
     public async Task Burst_FromIdle_OpensFewConnections(bool usesHttp2, int maxConnections)
     {
         CountedConnections connections = new();
-        await using RaftStoreClient client = Connect(connections, options => (options.UseHttp2, options.DiscoverMembers) = (usesHttp2, true));
+        await using RaftStoreClient client = Connect(connections, options =>
+            (options.UseHttp2, options.DiscoverMembers) = (usesHttp2, true)
+        );
 
-        await Task.WhenAll(Enumerable.Range(0, 200).SelectMany(n => new Task[] { client.GetAsync("app/idle", Alone), client.PutAsync($"app/idle/{n}", "v") }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 200)
+                .SelectMany(n =>
+                    new Task[] { client.GetAsync("app/idle", Alone), client.PutAsync($"app/idle/{n}", "v") }
+                )
+        );
 
         Assert.InRange(connections.MostToOneNode, 1, maxConnections);
     }
@@ -29,7 +38,12 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         CountedConnections connections = new() { Gate = handshake.Task };
         LineLogger log = new();
         await using RaftStoreClient client = Connect(connections, options =>
-            (options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory) = (TimeSpan.FromMilliseconds(50), Eventually.Deadline, log));
+            (options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory) = (
+                TimeSpan.FromMilliseconds(50),
+                Eventually.Deadline,
+                log
+            )
+        );
         Task gets = Concurrently.RunAsync(200, _ => client.GetAsync("app/slow", Alone));
 
         await Eventually.HoldsAsync("calls have retried", () => log.Lines.Any(line => line.StartsWith("Attempt 3")));
@@ -45,8 +59,14 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         using TestNode starting = node.CreateStuckNode();
         starting.Start();
         LineLogger log = new();
-        await using RaftStoreClient client = node.Connect(options => (options.Endpoints, options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory)
-            = ([new(starting.ClientAddress)], TimeSpan.FromSeconds(1), TimeSpan.FromHours(1), log));
+        await using RaftStoreClient client = node.Connect(options =>
+            (options.Endpoints, options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory) = (
+                [new(starting.ClientAddress)],
+                TimeSpan.FromSeconds(1),
+                TimeSpan.FromHours(1),
+                log
+            )
+        );
 
         _ = client.GetAsync("k");
 
@@ -90,7 +110,9 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         const int Puts = 3000;
         using TestCluster cluster = await TestCluster.StartSecuredAsync(Launchers.Any, 3);
         TestNode leader = await cluster.LeaderAsync();
-        await using RaftStoreClient client = new($"{string.Join(',', cluster.Nodes.Select(one => one.ClientAddress))};{cluster.RootLogin};Timeout=2m");
+        await using RaftStoreClient client = new(
+            $"{string.Join(',', cluster.Nodes.Select(one => one.ClientAddress))};{cluster.RootLogin};Timeout=2m"
+        );
         await client.PutAsync("n", "0");
         Task<PutResult>[] puts = [.. Enumerable.Range(0, Puts).Select(_ => client.PutAsync("n", "1"))];
 
@@ -100,12 +122,13 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         Assert.Equal(Enumerable.Range(2, Puts), (await Task.WhenAll(puts)).Select(put => (int)put.Version).Order());
     }
 
-    private RaftStoreClient Connect(CountedConnections connections, Action<RaftStoreClientOptions>? configure = null) => node.Connect(options =>
-    {
-        options.Token = node.AppToken;
-        connections.Attach(options);
-        configure?.Invoke(options);
-    });
+    private RaftStoreClient Connect(CountedConnections connections, Action<RaftStoreClientOptions>? configure = null) =>
+        node.Connect(options =>
+        {
+            options.Token = node.AppToken;
+            connections.Attach(options);
+            configure?.Invoke(options);
+        });
 
     private async Task MixedBurstAsync(int calls)
     {
@@ -113,19 +136,22 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         await using RaftStoreClient client = Connect(connections);
         (string key, byte[] large) = ($"app/mixed/{calls}", new byte[512 << 10]);
         await client.PutAsync($"{key}/large", large);
-        await using ILockHandle held = await client.Locks.AcquireAsync($"{key}/lock", new LockOptions { Ttl = TimeSpan.FromHours(1) });
+        await using ILockHandle held = await client.Locks.AcquireAsync(
+            $"{key}/lock",
+            new LockOptions { Ttl = TimeSpan.FromHours(1) }
+        );
 
         await Concurrently.RunAsync(calls, n => (n % 200, n % 4) switch
-        {
-            (0, _) => client.PutAsync($"{key}/large", large),
-            (1, _) => client.GetAsync($"{key}/large", Alone),
-            (2, _) => client.WatchAsync(key).FirstAsync().AsTask(),
-            (3, _) => client.ListAsync($"{key}/none/"),
-            (_, 0) => client.GetAsync(key),
-            (_, 1) => client.GetAsync(key, Alone),
-            (_, 2) => client.DeleteAsync($"{key}/none"),
-            _ => (Task)client.PutAsync(key, "v"),
-        });
+            {
+                (0, _) => client.PutAsync($"{key}/large", large),
+                (1, _) => client.GetAsync($"{key}/large", Alone),
+                (2, _) => client.WatchAsync(key).FirstAsync().AsTask(),
+                (3, _) => client.ListAsync($"{key}/none/"),
+                (_, 0) => client.GetAsync(key),
+                (_, 1) => client.GetAsync(key, Alone),
+                (_, 2) => client.DeleteAsync($"{key}/none"),
+                _ => (Task)client.PutAsync(key, "v"),
+            });
 
         Assert.Equal((calls / 4) - (calls / 200), (await client.GetAsync(key))!.Version);
         Assert.InRange(connections.MostToOneNode, 1, 3);

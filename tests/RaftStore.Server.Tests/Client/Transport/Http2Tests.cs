@@ -4,7 +4,10 @@ using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Transport;
 
-/// <summary>The outcome of a write over HTTP/2, and the choice of the HTTP version. Source: SocketsHttpHandler of .NET 10, and RFC 9113 §8.7.</summary>
+/// <summary>
+/// The outcome of a write over HTTP/2, and the choice of the HTTP version. Source: SocketsHttpHandler of .NET 10, and
+/// RFC 9113 §8.7.
+/// </summary>
 public sealed class Http2Tests
 {
     [Theory]
@@ -45,7 +48,8 @@ public sealed class Http2Tests
         ManualClock clock = new();
         Uri target = early.Endpoint;
         await using RaftStoreClient client = Clients.Default([early.Endpoint], options =>
-            (options.ExactlyOnce, options.TimeProvider, options.ConfigureHandler) = (false, clock, Redirect));
+            (options.ExactlyOnce, options.TimeProvider, options.ConfigureHandler) = (false, clock, Redirect)
+        );
         await client.PutAsync("k", "v");
 
         target = late.Endpoint;
@@ -62,7 +66,8 @@ public sealed class Http2Tests
             handler.ConnectCallback = async (context, cancellationToken) =>
             {
                 Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
-                int port = context.InitialRequestMessage.Version == HttpVersion.Version20 ? target.Port : early.Endpoint.Port;
+                int port =
+                    context.InitialRequestMessage.Version == HttpVersion.Version20 ? target.Port : early.Endpoint.Port;
                 await socket.ConnectAsync(IPAddress.Loopback, port, cancellationToken);
                 return new NetworkStream(socket, ownsSocket: true);
             };
@@ -76,7 +81,11 @@ public sealed class Http2Tests
         ManualClock clock = new();
         StartingNode node = new(clock);
         using HttpMessageInvoker http = new(node);
-        HttpVersionNegotiator negotiator = new(new ClientContext(new() { TimeProvider = clock }), "http://node", CancellationToken.None);
+        HttpVersionNegotiator negotiator = new(
+            new ClientContext(new() { TimeProvider = clock }),
+            "http://node",
+            CancellationToken.None
+        );
         for (int i = 0; i < 10; i++)
         {
             clock.Advance(TimeSpan.FromMinutes(2));
@@ -86,7 +95,9 @@ public sealed class Http2Tests
         node.IsServing = true;
         clock.Advance(TimeSpan.FromSeconds(2));
 
-        await Eventually.HoldsAsync("HTTP/2 is used", async () => (await negotiator.GetAsync(http)).Version == HttpVersion.Version20);
+        await Eventually.HoldsAsync("HTTP/2 is used", async () =>
+            (await negotiator.GetAsync(http)).Version == HttpVersion.Version20
+        );
     }
 
     [Fact]
@@ -98,20 +109,27 @@ public sealed class Http2Tests
         await Concurrently.RunAsync(500, i => client.PutAsync($"burst/{i}", "v"));
 
         // A client of another test may still call this port, so only these keys count.
-        string[] targets = [.. proxy.Requests.Select(request => request.Target).Where(target => target.Contains("burst"))];
+        string[] targets =
+        [
+            .. proxy.Requests.Select(request => request.Target).Where(target => target.Contains("burst")),
+        ];
         Assert.Distinct(targets);
         Assert.Equal(500, targets.Length);
         Assert.InRange(proxy.Connections, 1, 40);
     }
 
-    private static Task WriteAsync(RaftStoreClient client, bool hasBody) => hasBody ? client.PutAsync("k", "v") : client.DeleteAsync("k");
+    private static Task WriteAsync(RaftStoreClient client, bool hasBody) =>
+        hasBody ? client.PutAsync("k", "v") : client.DeleteAsync("k");
 
     /// <summary>Lets HTTP/2 requests time out until it is serving.</summary>
     private sealed class StartingNode(ManualClock clock) : HttpMessageHandler
     {
         public bool IsServing { get; set; }
 
-        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        protected override Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
             if (IsServing || request.Version == HttpVersion.Version11)
             {

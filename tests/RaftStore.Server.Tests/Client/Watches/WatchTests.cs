@@ -13,16 +13,33 @@ public sealed class WatchTests
     [Fact]
     public async Task Watch_ConnectionEnds_ContinuesAfterTheLastRevision()
     {
-        using var server = new ScriptedServer((_, before) => Reply.Binary(Encoding.UTF8.GetBytes(before switch
-        {
-            0 => Begin + Change(5, "a") + Change(7, "b"),
-            1 => "event: progress\nid: 9\ndata: {\"revision\":9}\n\n",
-            _ => Change(12, "c"),
-        })));
+        using var server = new ScriptedServer(
+            (_, before) =>
+                Reply.Binary(
+                    Encoding.UTF8.GetBytes(
+                        before switch
+                        {
+                            0 => Begin + Change(5, "a") + Change(7, "b"),
+                            1 => "event: progress\nid: 9\ndata: {\"revision\":9}\n\n",
+                            _ => Change(12, "c"),
+                        }
+                    )
+                )
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
         List<string> seen = [];
 
-        await foreach (WatchUpdate update in client.WatchAsync(KeyRange.Prefix("k"), new() { WithPrevious = true, Only = KeyChangeKind.Put, FromRevision = 5 }))
+        await foreach (
+            WatchUpdate update in client.WatchAsync(
+                KeyRange.Prefix("k"),
+                new()
+                {
+                    WithPrevious = true,
+                    Only = KeyChangeKind.Put,
+                    FromRevision = 5,
+                }
+            )
+        )
         {
             KeyChange change = Assert.Single(update.Changes);
             seen.Add($"{update.Revision}:{Encoding.UTF8.GetString(change.Entry.Value.Span)}");
@@ -41,11 +58,16 @@ public sealed class WatchTests
     [Fact]
     public async Task Watch_EndedByEveryNode_StillMovesOn()
     {
-        using var restarted = new ScriptedServer((_, before) => Reply.Binary(Encoding.UTF8.GetBytes(before == 0 ? Begin : Change(5, "a"))));
+        using var restarted = new ScriptedServer(
+            (_, before) => Reply.Binary(Encoding.UTF8.GetBytes(before == 0 ? Begin : Change(5, "a")))
+        );
         using var cutOff = new ScriptedServer(Reply.Binary(Encoding.UTF8.GetBytes(Begin)));
         using RaftStoreClient client = Clients.WithLongTimeouts(restarted.Endpoint, cutOff.Endpoint);
 
-        Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Revision);
+        Assert.Equal(
+            5,
+            (await client.WatchAsync("k", FromStart).FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Revision
+        );
     }
 
     [Theory]
@@ -53,7 +75,9 @@ public sealed class WatchTests
     [InlineData("lagging")]
     public async Task Watch_HistoryGone_Fails(string name)
     {
-        using var server = new ScriptedServer(Reply.Binary(Encoding.UTF8.GetBytes($"{Begin}event: {name}\ndata: {{\"resume\":77}}\n\n")));
+        using var server = new ScriptedServer(
+            Reply.Binary(Encoding.UTF8.GetBytes($"{Begin}event: {name}\ndata: {{\"resume\":77}}\n\n"))
+        );
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", FromStart)));
@@ -68,7 +92,9 @@ public sealed class WatchTests
         using var server = new ScriptedServer(Reply.Problem(410, "compacted", outcome: null));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", new WatchOptions { FromRevision = 2 })));
+        RaftStoreException failure = await Clients.FailsAsync(() =>
+            CountAsync(client.WatchAsync("k", new WatchOptions { FromRevision = 2 }))
+        );
 
         Assert.Equal((410, Contracts.ErrorTypes.Compacted), (failure.Status, failure.Type));
         Assert.EndsWith("&from_revision=2", Assert.Single(server.Requests).Target);
@@ -85,7 +111,9 @@ public sealed class WatchTests
         });
         using ScriptedServer other = new(_ => Endless(Change(5, "a")));
         LineLogger log = new();
-        await using RaftStoreClient client = Clients.Default([frozen.Endpoint, other.Endpoint], options => options.LoggerFactory = log);
+        await using RaftStoreClient client = Clients.Default([frozen.Endpoint, other.Endpoint], options =>
+            options.LoggerFactory = log
+        );
 
         Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync()).Revision);
         Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond"));
@@ -110,9 +138,11 @@ public sealed class WatchTests
         using ScriptedServer server = new(request =>
             !request.Target.StartsWith("/v1/watch") ? Reply.Json(200, "", "RaftStore-Revision: 4")
             : log.Lines.Any(line => line.Contains("keeps trying")) ? Endless(Change(5, "a"))
-            : Reply.Problem(421, "wrong-cluster", "not-applied"));
-        await using RaftStoreClient client = Clients.Default(
-            [server.Endpoint], options => (options.ClusterId, options.UnreachableRounds, options.LoggerFactory) = (null, 2, log));
+            : Reply.Problem(421, "wrong-cluster", "not-applied")
+        );
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options =>
+            (options.ClusterId, options.UnreachableRounds, options.LoggerFactory) = (null, 2, log)
+        );
 
         Assert.Equal([4, 5], await client.FollowAsync("k").Take(2).Select(view => view.Revision).ToListAsync());
     }
@@ -122,12 +152,17 @@ public sealed class WatchTests
     {
         using ScriptedServer server = new(_ => Endless(Change(5, "a")));
         ManualClock clock = new();
-        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => options.TimeProvider = clock);
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options =>
+            options.TimeProvider = clock
+        );
         TaskCompletionSource told = new();
-        client.StateChanged += (_, _) => throw new InvalidOperationException("This must not keep the event from the next handler.");
-        client.StateChanged += (_, change) => _ = change.State == RaftStoreConnectionState.Disconnected && told.TrySetResult();
-        await using IAsyncEnumerator<WatchUpdate> watch =
-            client.WatchAsync("k", new WatchOptions { FromRevision = 5, MaxOutage = TimeSpan.FromMilliseconds(500) }).GetAsyncEnumerator();
+        client.StateChanged += (_, _) =>
+            throw new InvalidOperationException("This must not keep the event from the next handler.");
+        client.StateChanged += (_, change) =>
+            _ = change.State == RaftStoreConnectionState.Disconnected && told.TrySetResult();
+        await using IAsyncEnumerator<WatchUpdate> watch = client
+            .WatchAsync("k", new WatchOptions { FromRevision = 5, MaxOutage = TimeSpan.FromMilliseconds(500) })
+            .GetAsyncEnumerator();
         Assert.True(await watch.MoveNextAsync());
 
         server.Dispose();
@@ -157,14 +192,17 @@ public sealed class WatchTests
         await Assert.ThrowsAsync<RaftStoreDisposedException>(() => next);
     }
 
-    private static Reply Endless(string events) => new(Encoding.UTF8.GetBytes($"HTTP/1.1 200 OK\r\n\r\n{events}"), ThenHang: true);
+    private static Reply Endless(string events) =>
+        new(Encoding.UTF8.GetBytes($"HTTP/1.1 200 OK\r\n\r\n{events}"), ThenHang: true);
 
     internal static string Change(long revision, string value) =>
         $$"""
-        event: change
-        id: {{revision}}
-        data: {"revision":{{revision}},"events":[{"type":"put","item":{"key":"aw==","value":"{{Convert.ToBase64String(Encoding.UTF8.GetBytes(value))}}",
-        """.ReplaceLineEndings("\n") + $"\"createRevision\":5,\"modRevision\":{revision},\"version\":1}}}}]}}\n\n";
+            event: change
+            id: {{revision}}
+            data: {"revision":{{revision}},"events":[{"type":"put","item":{"key":"aw==","value":"{{Convert.ToBase64String(
+                Encoding.UTF8.GetBytes(value)
+            )}}",
+            """.ReplaceLineEndings("\n") + $"\"createRevision\":5,\"modRevision\":{revision},\"version\":1}}}}]}}\n\n";
 
     private static async Task<int> CountAsync(IAsyncEnumerable<WatchUpdate> updates)
     {

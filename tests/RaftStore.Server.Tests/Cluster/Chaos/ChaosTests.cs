@@ -5,8 +5,10 @@ using RaftStore.Simulation.Clients;
 namespace RaftStore.Cluster.Tests.Chaos;
 
 /// <summary>Concurrent clients on all nodes, while random nodes are killed, frozen and restarted.</summary>
-/// <remarks><c>CHAOS_SECONDS</c> (20) and <c>CHAOS_SEED</c> change the run. The seed decides what happens to which node in which order, but not the
-/// exact times, so it narrows a failure down without replaying it.</remarks>
+/// <remarks>
+/// <c>CHAOS_SECONDS</c> (20) and <c>CHAOS_SEED</c> change the run. The seed decides what happens to which node in which
+/// order, but not the exact times, so it narrows a failure down without replaying it.
+/// </remarks>
 [Trait("Category", "Extended")]
 public sealed class ChaosTests(ITestOutputHelper output)
 {
@@ -29,8 +31,9 @@ public sealed class ChaosTests(ITestOutputHelper output)
         await load.DoneAsync(100);
 
         // A node that has restarted has no state hash until it reaches the next index at which nodes record one.
-        await cluster.HoldsAsync("every node has recorded a state hash",
-            async () => (await Task.WhenAll(cluster.Nodes.Select(StateHashAsync))).All(hash => hash is not null));
+        await cluster.HoldsAsync("every node has recorded a state hash", async () =>
+            (await Task.WhenAll(cluster.Nodes.Select(StateHashAsync))).All(hash => hash is not null)
+        );
         await load.StopAsync();
         output.WriteLine($"seed {seed}, {seconds} s: {load.Summary}; {nemesis.Summary}");
 
@@ -40,7 +43,9 @@ public sealed class ChaosTests(ITestOutputHelper output)
         Assert.True(nemesis.Deeds >= minDeeds, $"the nemesis hardly did anything: {nemesis.Summary}");
     }
 
-    /// <summary>Once idle, every node has applied the same entries, and all state hashes at equal indexes match.</summary>
+    /// <summary>
+    /// Once idle, every node has applied the same entries, and all state hashes at equal indexes match.
+    /// </summary>
     private static async Task SameStateAsync(TestCluster cluster)
     {
         var hashes = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -66,14 +71,27 @@ public sealed class ChaosTests(ITestOutputHelper output)
 
             return true;
         });
-        Assert.True(hashes.Values.Distinct().Count() == 1, $"the states differ: {string.Join(", ", hashes.OrderBy(hash => hash.Key, StringComparer.Ordinal))}");
+        Assert.True(
+            hashes.Values.Distinct().Count() == 1,
+            $"the states differ: {string.Join(", ", hashes.OrderBy(hash => hash.Key, StringComparer.Ordinal))}"
+        );
     }
 
     /// <summary>The last state hash that a node recorded; null if it has none.</summary>
-    private static async Task<JsonElement?> StateHashAsync(TestNode node)
-        => await node.Http.JsonAsync("/v1/status") is { } status && status.TryGetProperty("stateHash", out JsonElement hash)
-            && hash.ValueKind == JsonValueKind.Object ? hash : null;
+    private static async Task<JsonElement?> StateHashAsync(TestNode node) =>
+        await node.Http.JsonAsync("/v1/status") is { } status
+        && status.TryGetProperty("stateHash", out JsonElement hash)
+        && hash.ValueKind == JsonValueKind.Object
+            ? hash
+            : null;
 
-    private static int Setting(string name, int otherwise)
-        => int.TryParse(Environment.GetEnvironmentVariable(name), NumberStyles.None, CultureInfo.InvariantCulture, out int value) ? value : otherwise;
+    private static int Setting(string name, int otherwise) =>
+        int.TryParse(
+            Environment.GetEnvironmentVariable(name),
+            NumberStyles.None,
+            CultureInfo.InvariantCulture,
+            out int value
+        )
+            ? value
+            : otherwise;
 }

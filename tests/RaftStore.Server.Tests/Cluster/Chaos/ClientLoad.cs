@@ -3,7 +3,8 @@ using RaftStore.Simulation.Clients;
 namespace RaftStore.Cluster.Tests.Chaos;
 
 /// <summary>Clients that write, delete and read through all nodes at once and record the responses.</summary>
-internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory history, int seed, int clients, int keys) : IDisposable
+internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory history, int seed, int clients, int keys)
+    : IDisposable
 {
     private readonly CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
@@ -12,8 +13,7 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
     private long _unknown;
 
     /// <summary>The outcomes so far.</summary>
-    public string Summary
-        =>
+    public string Summary =>
         $"{Volatile.Read(ref _done)} done, {Volatile.Read(ref _refused)} refused, {Volatile.Read(ref _unknown)} unknown";
 
     public long Done => Volatile.Read(ref _done);
@@ -26,7 +26,9 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
     public Task DoneAsync(long more)
     {
         long target = Done + more;
-        return cluster.HoldsAsync($"{more} more operations succeed", () => _running.IsFaulted ? throw _running.Exception : Task.FromResult(Done >= target));
+        return cluster.HoldsAsync($"{more} more operations succeed", () =>
+            _running.IsFaulted ? throw _running.Exception : Task.FromResult(Done >= target)
+        );
     }
 
     public async Task StopAsync()
@@ -75,10 +77,13 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
                 < 55 => await WriteAsync(node, key, value: null),
                 _ => await ReadAsync(node, key),
             };
-            Interlocked.Increment(ref outcome == Outcome.Done ? ref _done : ref outcome == Outcome.Unknown ? ref _unknown : ref _refused);
+            Interlocked.Increment(
+                ref outcome == Outcome.Done ? ref _done : ref outcome == Outcome.Unknown ? ref _unknown : ref _refused
+            );
             if (outcome != Outcome.Done)
             {
-                // A dead node refuses within microseconds; asking it in a loop would only take processor time from the others.
+                // A dead node refuses within microseconds; asking it in a loop would only take processor time from the
+                // others.
                 await Eventually.PassAsync(TimeSpan.FromMilliseconds(5));
             }
         }

@@ -20,9 +20,22 @@ public sealed class GameDayTests : IAsyncLifetime
         Assert.True(upCode == 0, up);
 
         (int code, string output) = await RunAsync(
-            ServerProgram.DotnetPath, ServerProgram.KvctlPath, "check", "--duration", "15s", "--chaos",
+            ServerProgram.DotnetPath,
+            ServerProgram.KvctlPath,
+            "check",
+            "--duration",
+            "15s",
+            "--chaos",
             "kill,pause,partition,oneway,delay,stall,failover,reset",
-            "--cluster-script", Script, "--seed", "4", "--report", _report, "-o", "json");
+            "--cluster-script",
+            Script,
+            "--seed",
+            "4",
+            "--report",
+            _report,
+            "-o",
+            "json"
+        );
 
         Assert.True(code == 0, output);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(output.Split('\n')[0]);
@@ -32,11 +45,15 @@ public sealed class GameDayTests : IAsyncLifetime
         Assert.Equal(3, json.GetProperty("stateHash").EnumerateObject().Count() - 1);
         Assert.Contains("Faults</h2>", await File.ReadAllTextAsync(_report));
         string status = "";
-        await Eventually.HoldsAsync("three nodes are healthy", async () =>
-        {
-            (_, status) = await RunAsync("bash", Script, "status");
-            return status.Split('\n').Count(line => line.Contains(" healthy")) == 3;
-        }, () => status);
+        await Eventually.HoldsAsync(
+            "three nodes are healthy",
+            async () =>
+            {
+                (_, status) = await RunAsync("bash", Script, "status");
+                return status.Split('\n').Count(line => line.Contains(" healthy")) == 3;
+            },
+            () => status
+        );
     }
 
     public ValueTask InitializeAsync() => ValueTask.CompletedTask;

@@ -11,10 +11,12 @@ internal sealed class Nemesis(TestCluster cluster, Random random)
     /// <summary>The number of disturbances.</summary>
     public int Deeds => _kills + _pauses + _stops + _blackouts;
 
-    public string Summary
-        => $"{_kills} killed, {_pauses} paused, {_stops} stopped in order, {_blackouts} times all killed at once";
+    public string Summary =>
+        $"{_kills} killed, {_pauses} paused, {_stops} stopped in order, {_blackouts} times all killed at once";
 
-    /// <summary>Runs for a while, and on a slow machine longer, until enough has happened. Then it leaves every node running.</summary>
+    /// <summary>
+    /// Runs for a while, and on a slow machine longer, until enough has happened. Then it leaves every node running.
+    /// </summary>
     public async Task RunAsync(TimeSpan time, Func<bool> isEnough)
     {
         using var over = new CancellationTokenSource(time);
@@ -22,13 +24,15 @@ internal sealed class Nemesis(TestCluster cluster, Random random)
         while (!over.IsCancellationRequested || (!isEnough() && !tooLate.IsCancellationRequested))
         {
             TestNode node = cluster.Nodes[random.Next(cluster.Nodes.Count)];
-            await (random.Next(10) switch
-            {
-                < 4 => KillAsync(node),
-                < 7 => PauseAsync(node),
-                < 9 => StopAsync(node),
-                _ => KillAllAsync(),
-            });
+            await (
+                random.Next(10) switch
+                {
+                    < 4 => KillAsync(node),
+                    < 7 => PauseAsync(node),
+                    < 9 => StopAsync(node),
+                    _ => KillAllAsync(),
+                }
+            );
             await PassAsync(300, 2000);
         }
     }
@@ -77,5 +81,6 @@ internal sealed class Nemesis(TestCluster cluster, Random random)
         await cluster.AllReadyAsync();
     }
 
-    private Task PassAsync(int fromMs, int toMs) => Eventually.PassAsync(TimeSpan.FromMilliseconds(1 + random.Next(fromMs, toMs)));
+    private Task PassAsync(int fromMs, int toMs) =>
+        Eventually.PassAsync(TimeSpan.FromMilliseconds(1 + random.Next(fromMs, toMs)));
 }

@@ -11,7 +11,9 @@ public sealed class ClientLibraryTests(SharedCluster shared) : IClassFixture<Sha
     public Task PythonEtcd3_ItsExamples_Work()
     {
         Requires.Command("Debian's package python3-etcd3", "/usr/bin/python3", "-c", "import etcd3");
-        return RunAsync("/usr/bin/python3", "with-python.py", cluster => ["127.0.0.1", $"{cluster.Nodes[1].ClientPort}"]);
+        return RunAsync("/usr/bin/python3", "with-python.py", cluster =>
+            ["127.0.0.1", $"{cluster.Nodes[1].ClientPort}"]
+        );
     }
 
     [Fact]
@@ -28,7 +30,8 @@ public sealed class ClientLibraryTests(SharedCluster shared) : IClassFixture<Sha
         TestCluster cluster = shared.Cluster;
         using EtcdClient client = new(
             string.Join(',', cluster.Nodes.Select(node => node.ClientAddress)),
-            configureChannelOptions: options => options.Credentials = Grpc.Core.ChannelCredentials.Insecure);
+            configureChannelOptions: options => options.Credentials = Grpc.Core.ChannelCredentials.Insecure
+        );
 
         await client.PutAsync("foo/bar", "barfoo");
         Assert.Equal("barfoo", await client.GetValAsync("foo/bar"));
@@ -36,13 +39,17 @@ public sealed class ClientLibraryTests(SharedCluster shared) : IClassFixture<Sha
 
         TaskCompletionSource<string> seen = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using CancellationTokenSource end = new();
-        Task watching = client.WatchRangeAsync("foo/", response =>
-        {
-            foreach (Mvccpb.Event change in response.Events)
+        Task watching = client.WatchRangeAsync(
+            "foo/",
+            response =>
             {
-                seen.TrySetResult(change.Kv.Value.ToStringUtf8());
-            }
-        }, cancellationToken: end.Token);
+                foreach (Mvccpb.Event change in response.Events)
+                {
+                    seen.TrySetResult(change.Kv.Value.ToStringUtf8());
+                }
+            },
+            cancellationToken: end.Token
+        );
         for (int i = 0; !seen.Task.IsCompleted; i++)
         {
             // The library does not say when the watch has begun.
@@ -50,9 +57,13 @@ public sealed class ClientLibraryTests(SharedCluster shared) : IClassFixture<Sha
         }
 
         await end.CancelAsync();
-        await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await watching.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+        );
 
-        Etcdserverpb.LeaseGrantResponse lease = await client.LeaseGrantAsync(new Etcdserverpb.LeaseGrantRequest { TTL = 10 });
+        Etcdserverpb.LeaseGrantResponse lease = await client.LeaseGrantAsync(
+            new Etcdserverpb.LeaseGrantRequest { TTL = 10 }
+        );
         Assert.NotEmpty((await client.LockAsync("machine", lease.ID)).Key);
         Etcdserverpb.TxnRequest transaction = new();
         Etcdserverpb.DeleteRangeRequest delete = new() { Key = ByteString.CopyFromUtf8("foo/bar") };

@@ -15,7 +15,9 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
     {
         TestCluster cluster = shared.Cluster;
         TestNode follower = await cluster.FollowerAsync();
-        await cluster.HoldsAsync("the rules are upgraded", async () => await TestCluster.StatusNumberAsync(follower, "rulesVersion") > 1);
+        await cluster.HoldsAsync("the rules are upgraded", async () =>
+            await TestCluster.StatusNumberAsync(follower, "rulesVersion") > 1
+        );
         using EtcdCaller etcd = new(follower.ClientUrl);
 
         await Concurrently.RunAsync(4, async client =>
@@ -23,7 +25,10 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
             for (int i = 0; i < 50; i++)
             {
                 long revision = (await cluster.PutAsync(follower, $"k{client}", $"{i}")).Revision;
-                RangeResponse read = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes($"k{client}"), Serializable = true });
+                RangeResponse read = await etcd.CallAsync(
+                    EtcdMethods.Range,
+                    new RangeRequest { Key = Bytes($"k{client}"), Serializable = true }
+                );
                 Assert.Equal(revision, read.Kvs?[0].ModRevision);
             }
         });
@@ -31,21 +36,22 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
 
     // A node that a stall has left without a quorum starts a watch at its own revision, so the series may be repeated.
     [Fact]
-    public Task FirstWatchOfAStream_AfterAWriteThroughTheLeader_BeginsAfterIt() => shared.Cluster.HoldsAsync("no watch begins too early", async () =>
-    {
-        TestNode leader = await shared.Cluster.LeaderAsync();
-        using EtcdCaller etcd = new(new Uri((await shared.Cluster.FollowersAsync())[0].ClientAddress));
-        bool holds = true;
-        for (int i = 0; i < 50 && holds; i++)
+    public Task FirstWatchOfAStream_AfterAWriteThroughTheLeader_BeginsAfterIt() =>
+        shared.Cluster.HoldsAsync("no watch begins too early", async () =>
         {
-            using var stream = etcd.Open(EtcdMethods.Watch);
-            long revision = (await shared.Cluster.PutAsync(leader, "watched", $"{i}")).Revision;
-            await stream.CreateAsync(new WatchCreateRequest { Key = Bytes("watched") });
-            holds = (await stream.NextAsync()).Header!.Revision >= revision;
-        }
+            TestNode leader = await shared.Cluster.LeaderAsync();
+            using EtcdCaller etcd = new(new Uri((await shared.Cluster.FollowersAsync())[0].ClientAddress));
+            bool holds = true;
+            for (int i = 0; i < 50 && holds; i++)
+            {
+                using var stream = etcd.Open(EtcdMethods.Watch);
+                long revision = (await shared.Cluster.PutAsync(leader, "watched", $"{i}")).Revision;
+                await stream.CreateAsync(new WatchCreateRequest { Key = Bytes("watched") });
+                holds = (await stream.NextAsync()).Header!.Revision >= revision;
+            }
 
-        return holds;
-    });
+            return holds;
+        });
 
     // Defect: the watches reported progress for ever, so no client moved to another node.
     [Fact]

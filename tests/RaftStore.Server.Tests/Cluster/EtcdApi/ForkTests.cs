@@ -5,8 +5,10 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;
 
-/// <summary>After a restore, a recovery or an import, no number of the old history is accepted or given out again. The source of the behaviour is
-/// <c>etcdutl snapshot restore --bump-revision N --mark-compacted</c> of etcd 3.5.30.</summary>
+/// <summary>
+/// After a restore, a recovery or an import, no number of the old history is accepted or given out again. The source of
+/// the behaviour is <c>etcdutl snapshot restore --bump-revision N --mark-compacted</c> of etcd 3.5.30.
+/// </summary>
 public sealed class ForkTests
 {
     [Fact]
@@ -60,7 +62,15 @@ public sealed class ForkTests
         await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
         node.Kill();
 
-        string printed = await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", $"n1.store.test:{node.PeerPort}");
+        string printed = await KvctlAsync(
+            "snapshot",
+            "restore",
+            backup,
+            "--data",
+            node.DataPath + "2",
+            "--peer",
+            $"n1.store.test:{node.PeerPort}"
+        );
 
         string flags = printed.Split("start it:  raftstore ")[1].Split('\n')[0];
         using IRunningProgram process = Launchers.Any.Start([.. flags.Split(' '), "--listen", node.ClientAddress]);
@@ -97,7 +107,10 @@ public sealed class ForkTests
         string backup = Path.Combine(cluster.Directory, "backup.snap");
         await cluster.PutAsync(node, "k", "v");
 
-        Assert.Equal(400, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 51}}}""")).Status);
+        Assert.Equal(
+            400,
+            (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 51}}}""")).Status
+        );
         await node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 49}}}""");
 
         await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
@@ -113,14 +126,24 @@ public sealed class ForkTests
 
     private static async Task<(long Token, long Lease)> LockAsync(TestNode node)
     {
-        JsonNode held = JsonNode.Parse((await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/job", """{"ttl":"1h","wait":"0s"}""")).Body)!;
+        JsonNode held = JsonNode.Parse(
+            (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/job", """{"ttl":"1h","wait":"0s"}""")).Body
+        )!;
         return ((long)held["token"]!, long.Parse((string)held["lease"]!, CultureInfo.InvariantCulture));
     }
 
     private static async Task AssertCompactedAsync(TestNode node, long revision)
     {
-        Assert.Equal(410, (await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/kv/k?revision={revision}", null)).Status);
-        Assert.Equal(410, (await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/watch?key=k&from_revision={revision + 1}", null)).Status);
+        Assert.Equal(
+            410,
+            (await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/kv/k?revision={revision}", null)).Status
+        );
+        Assert.Equal(
+            410,
+            (
+                await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/watch?key=k&from_revision={revision + 1}", null)
+            ).Status
+        );
         using EtcdCaller etcd = new(node.ClientUrl);
         using var watch = etcd.Open(EtcdMethods.Watch);
         await watch.CreateAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = revision + 1 });

@@ -4,8 +4,10 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;
 
-/// <summary>The calls of kube-apiserver's storage layer, with controllers that change objects, a cache that follows them, and the compaction of every few
-/// minutes.</summary>
+/// <summary>
+/// The calls of kube-apiserver's storage layer, with controllers that change objects, a cache that follows them, and
+/// the compaction of every few minutes.
+/// </summary>
 public sealed class KubernetesTests
 {
     private const string Prefix = "/registry/pods/";
@@ -31,7 +33,10 @@ public sealed class KubernetesTests
         using Cache cache = new();
         await cache.ListAsync(store);
         Task following = cache.FollowAsync([.. others.Select(node => node.ClientUrl)]);
-        Task<(int Done, int Unknown)>[] controllers = [.. Enumerable.Range(0, Controllers).Select(number => Task.Run(() => ControlAsync(store, number)))];
+        Task<(int Done, int Unknown)>[] controllers =
+        [
+            .. Enumerable.Range(0, Controllers).Select(number => Task.Run(() => ControlAsync(store, number))),
+        ];
         await CompactAsync(store, version: 0);
         leader.Kill();
         await cluster.LeaderAsync(otherThan: leader);
@@ -41,11 +46,21 @@ public sealed class KubernetesTests
         List<KeyValue> now = (await ListAsync(store)).Items;
         int sum = now.Sum(item => int.Parse(Text(item.Value)));
         Assert.InRange(sum, changes.Sum(change => change.Done), changes.Sum(change => change.Done + change.Unknown));
-        Assert.True((await store.CallAsync(EtcdMethods.Txn, If(Name(0), now[0].ModRevision, new RequestOp
-        {
-            RequestDeleteRange = new DeleteRangeRequest { Key = now[0].Key },
-        }))).Succeeded);
-        await Eventually.HoldsAsync("the cache is up to date", () => following.IsCompleted || cache.HasSeenDeletionOf(Text(now[0].Key)));
+        Assert.True(
+            (
+                await store.CallAsync(
+                    EtcdMethods.Txn,
+                    If(
+                        Name(0),
+                        now[0].ModRevision,
+                        new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = now[0].Key } }
+                    )
+                )
+            ).Succeeded
+        );
+        await Eventually.HoldsAsync("the cache is up to date", () =>
+            following.IsCompleted || cache.HasSeenDeletionOf(Text(now[0].Key))
+        );
         cache.Stop();
         await following;
         Assert.Equal(now.Skip(1).Select(item => (Text(item.Key), Text(item.Value), item.ModRevision)), cache.Items);
@@ -53,16 +68,35 @@ public sealed class KubernetesTests
 
     private static string Name(int number) => $"{Prefix}default/{number:00}";
 
-    private static Task<TxnResponse> CreateAsync(EtcdCaller store, string key, string value) => store.CallAsync(
-        EtcdMethods.Txn, If(key, revision: 0, new RequestOp { RequestPut = new PutRequest { Key = Bytes(key), Value = Bytes(value) } }));
+    private static Task<TxnResponse> CreateAsync(EtcdCaller store, string key, string value) =>
+        store.CallAsync(
+            EtcdMethods.Txn,
+            If(
+                key,
+                revision: 0,
+                new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = Bytes(key), Value = Bytes(value) },
+                }
+            )
+        );
 
     /// <summary>Changes the key if it has that revision, and reads it otherwise.</summary>
-    private static TxnRequest If(string key, long revision, RequestOp change) => new()
-    {
-        Compare = [new Compare { Key = Bytes(key), Target = CompareTarget.Mod, ModRevision = revision }],
-        Success = [change],
-        Failure = [new RequestOp { RequestRange = new RangeRequest { Key = Bytes(key) } }],
-    };
+    private static TxnRequest If(string key, long revision, RequestOp change) =>
+        new()
+        {
+            Compare =
+            [
+                new Compare
+                {
+                    Key = Bytes(key),
+                    Target = CompareTarget.Mod,
+                    ModRevision = revision,
+                },
+            ],
+            Success = [change],
+            Failure = [new RequestOp { RequestRange = new RangeRequest { Key = Bytes(key) } }],
+        };
 
     /// <summary>Adds 1 to objects in turn, each time from the state that it read last.</summary>
     private static async Task<(int Done, int Unknown)> ControlAsync(EtcdCaller store, int controller)
@@ -79,7 +113,10 @@ public sealed class KubernetesTests
                 {
                     string next = (int.Parse(Text(was.Value)) + 1).ToString();
                     PutRequest put = new() { Key = was.Key, Value = Bytes(next) };
-                    TxnResponse response = await store.CallAsync(EtcdMethods.Txn, If(key, was.ModRevision, new RequestOp { RequestPut = put }));
+                    TxnResponse response = await store.CallAsync(
+                        EtcdMethods.Txn,
+                        If(key, was.ModRevision, new RequestOp { RequestPut = put })
+                    );
                     isDone = response.Succeeded;
                     was = isDone ? was : response.Responses!.Single().ResponseRange!.Kvs!.Single();
                 }
@@ -99,12 +136,21 @@ public sealed class KubernetesTests
     private static async Task<(List<KeyValue> Items, long Revision)> ListAsync(EtcdCaller store)
     {
         List<KeyValue> items = [];
-        RangeRequest request = new() { Key = Bytes(Prefix), RangeEnd = Bytes("/registry/pods0"), Limit = 7 };
+        RangeRequest request = new()
+        {
+            Key = Bytes(Prefix),
+            RangeEnd = Bytes("/registry/pods0"),
+            Limit = 7,
+        };
         while (true)
         {
             RangeResponse page = await store.CallAsync(EtcdMethods.Range, request);
             items.AddRange(page.Kvs!);
-            request = request with { Key = Bytes(Text(items[^1].Key) + "\0"), Revision = request.Revision == 0 ? page.Header!.Revision : request.Revision };
+            request = request with
+            {
+                Key = Bytes(Text(items[^1].Key) + "\0"),
+                Revision = request.Revision == 0 ? page.Header!.Revision : request.Revision,
+            };
             if (!page.More)
             {
                 Assert.Equal(Objects, items.Count);
@@ -118,8 +164,22 @@ public sealed class KubernetesTests
     {
         TxnRequest turn = new()
         {
-            Compare = [new Compare { Key = CompactionKey, Target = CompareTarget.Version, Version = version }],
-            Success = [new RequestOp { RequestPut = new PutRequest { Key = CompactionKey, Value = Bytes("x") } }],
+            Compare =
+            [
+                new Compare
+                {
+                    Key = CompactionKey,
+                    Target = CompareTarget.Version,
+                    Version = version,
+                },
+            ],
+            Success =
+            [
+                new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = CompactionKey, Value = Bytes("x") },
+                },
+            ],
             Failure = [new RequestOp { RequestRange = new RangeRequest { Key = CompactionKey } }],
         };
         await Eventually.HoldsAsync("the store can be compacted", async () =>
@@ -127,7 +187,10 @@ public sealed class KubernetesTests
             try
             {
                 TxnResponse response = await store.CallAsync(EtcdMethods.Txn, turn);
-                await store.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = response.Header!.Revision - 200 is > 0 and var old ? old : 1 });
+                await store.CallAsync(
+                    EtcdMethods.Compact,
+                    new CompactionRequest { Revision = response.Header!.Revision - 200 is > 0 and var old ? old : 1 }
+                );
                 return true;
             }
             catch (RpcException e) when (e.StatusCode == StatusCode.Unavailable)
@@ -202,7 +265,11 @@ public sealed class KubernetesTests
                         Apply(stream.ResponseStream.Current);
                     }
                 }
-                catch (Exception e) when (e is OperationCanceledException or RpcException { StatusCode: StatusCode.Unavailable or StatusCode.Cancelled })
+                catch (Exception e)
+                    when (e
+                            is OperationCanceledException
+                                or RpcException { StatusCode: StatusCode.Unavailable or StatusCode.Cancelled }
+                    )
                 {
                     // Without a leader the stream ends, and Kubernetes opens another.
                 }

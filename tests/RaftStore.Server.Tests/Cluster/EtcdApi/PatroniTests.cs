@@ -4,7 +4,9 @@ using System.Text.Json;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;
 
-/// <summary>Patroni keeps a PostgreSQL primary and its standby, and finds its state in RaftStore through etcd's JSON gateway.</summary>
+/// <summary>
+/// Patroni keeps a PostgreSQL primary and its standby, and finds its state in RaftStore through etcd's JSON gateway.
+/// </summary>
 [Trait("Category", "Extended")]
 public sealed class PatroniTests
 {
@@ -13,7 +15,12 @@ public sealed class PatroniTests
     [Fact]
     public async Task Patroni_StoresLeaderThenPrimaryKilled_KeepsAPrimary()
     {
-        Requires.Command("patroni with PostgreSQL", "sh", "-c", "patroni --version && ls /usr/lib/postgresql/*/bin/initdb");
+        Requires.Command(
+            "patroni with PostgreSQL",
+            "sh",
+            "-c",
+            "patroni --version && ls /usr/lib/postgresql/*/bin/initdb"
+        );
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         using Patroni first = new(cluster, "pg1");
         await first.HoldsAsync("leader", "running");
@@ -51,7 +58,13 @@ public sealed class PatroniTests
                 command = ["runuser", "-u", "postgres", "--", .. command];
             }
 
-            _process = Process.Start(new ProcessStartInfo(command[0], command[1..]) { RedirectStandardError = true, RedirectStandardOutput = true })!;
+            _process = Process.Start(
+                new ProcessStartInfo(command[0], command[1..])
+                {
+                    RedirectStandardError = true,
+                    RedirectStandardOutput = true,
+                }
+            )!;
             _process.OutputDataReceived += Keep;
             _process.ErrorDataReceived += Keep;
             _process.BeginOutputReadLine();
@@ -61,20 +74,34 @@ public sealed class PatroniTests
         private List<string> Log { get; } = [];
 
         /// <summary>Waits until PostgreSQL has a role and a state.</summary>
-        public Task HoldsAsync(string role, string state) => Eventually.HoldsAsync($"{_name} is a {state} {role}", async () =>
-        {
-            try
-            {
-                using var cluster = JsonDocument.Parse(await _http.GetStringAsync($"http://127.0.0.1:{_port}/cluster"));
-                return cluster.RootElement.Items("members").Any(member => member.Text("name") == _name
-                    && member.Text("role") == role && member.Text("state") is { } now
-                    && (now == state || now == "streaming"));
-            }
-            catch (Exception e) when (e is HttpRequestException or SocketException or TaskCanceledException or JsonException)
-            {
-                return false;
-            }
-        }, Tail, Deadline);
+        public Task HoldsAsync(string role, string state) =>
+            Eventually.HoldsAsync(
+                $"{_name} is a {state} {role}",
+                async () =>
+                {
+                    try
+                    {
+                        using var cluster = JsonDocument.Parse(
+                            await _http.GetStringAsync($"http://127.0.0.1:{_port}/cluster")
+                        );
+                        return cluster
+                            .RootElement.Items("members")
+                            .Any(member =>
+                                member.Text("name") == _name
+                                && member.Text("role") == role
+                                && member.Text("state") is { } now
+                                && (now == state || now == "streaming")
+                            );
+                    }
+                    catch (Exception e)
+                        when (e is HttpRequestException or SocketException or TaskCanceledException or JsonException)
+                    {
+                        return false;
+                    }
+                },
+                Tail,
+                Deadline
+            );
 
         /// <summary>Kills Patroni and PostgreSQL, as a machine that fails does.</summary>
         public void Kill()
@@ -117,10 +144,13 @@ public sealed class PatroniTests
 
         private string Configuration(TestCluster cluster)
         {
-            // Patroni divides retry_timeout among the nodes. A busy machine must respond within one share while Patroni bootstraps, since Patroni
-            // then takes the key it created itself for somebody else's.
+            // Patroni divides retry_timeout among the nodes. A busy machine must respond within one share while Patroni
+            // bootstraps, since Patroni then takes the key it created itself for somebody else's.
             int port = Ports.Next();
-            string binaries = Directory.GetDirectories("/usr/lib/postgresql").Select(version => Path.Combine(version, "bin")).Last(Directory.Exists);
+            string binaries = Directory
+                .GetDirectories("/usr/lib/postgresql")
+                .Select(version => Path.Combine(version, "bin"))
+                .Last(Directory.Exists);
             return $$$"""
                 scope: demo
                 name: {{{_name}}}

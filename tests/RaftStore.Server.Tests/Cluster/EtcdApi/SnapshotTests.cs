@@ -9,7 +9,9 @@ namespace RaftStore.Cluster.Tests.EtcdApi;
 [Trait("Category", "Extended")]
 public sealed class SnapshotTests
 {
-    /// <summary>A branch page gets up to 120 children. With a leaf for each key, this many need a second level of branches.</summary>
+    /// <summary>
+    /// A branch page gets up to 120 children. With a leaf for each key, this many need a second level of branches.
+    /// </summary>
     private const int Keys = 124;
 
     [Fact]
@@ -30,11 +32,17 @@ public sealed class SnapshotTests
         using RealEtcd etcd = await RealEtcd.StartAsync(restored);
         using EtcdCaller theirs = new(new Uri(etcd.Address));
         Assert.Equal(await DescribeAsync(ours), await DescribeAsync(theirs));
-        LeaseTimeToLiveResponse lease = await theirs.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = 7, Keys = true });
+        LeaseTimeToLiveResponse lease = await theirs.CallAsync(
+            EtcdMethods.LeaseTimeToLive,
+            new LeaseTimeToLiveRequest { Id = 7, Keys = true }
+        );
         Assert.Equal((600, "k/leased"), (lease.GrantedTtl, Text(Assert.Single(lease.Keys!))));
 
         // etcd must also be able to take the tree apart.
-        await theirs.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") });
+        await theirs.CallAsync(
+            EtcdMethods.DeleteRange,
+            new DeleteRangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") }
+        );
         await theirs.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision + 1, Physical = true });
         Assert.Equal(revision + 2, await theirs.PutAsync("k/after", "1"));
     }
@@ -50,8 +58,18 @@ public sealed class SnapshotTests
         {
             using EtcdCaller caller = new(new Uri(first.Address));
             await FillAsync(caller);
-            foreach (string line in new[] { "user add root:pw", "user grant-role root root", "role add app", "role grant-permission app read k/ --prefix",
-                "user add ada:hers", "user grant-role ada app", "auth enable" })
+            foreach (
+                string line in new[]
+                {
+                    "user add root:pw",
+                    "user grant-role root root",
+                    "role add app",
+                    "role grant-permission app read k/ --prefix",
+                    "user add ada:hers",
+                    "user grant-role ada app",
+                    "auth enable",
+                }
+            )
             {
                 await RunAsync(first.Address, "root:pw", line);
             }
@@ -62,13 +80,32 @@ public sealed class SnapshotTests
 
         node.Kill();
         node.DataPath = Path.Combine(cluster.Directory, "moved");
-        (int code, string output) = await InProcessKvctl.RunAsync("snapshot", "restore", file, "--data", node.DataPath, "--peer", node.PeerAddress);
+        (int code, string output) = await InProcessKvctl.RunAsync(
+            "snapshot",
+            "restore",
+            file,
+            "--data",
+            node.DataPath,
+            "--peer",
+            node.PeerAddress
+        );
         Assert.True(code == 0, output);
         node.Start();
         await Eventually.HoldsAsync("the node serves", async () =>
-            (await InProcessKvctl.RunAsync("get", "k/1", "--endpoints", node.ClientAddress)).Output.Contains("Authenticate"));
+            (await InProcessKvctl.RunAsync("get", "k/1", "--endpoints", node.ClientAddress)).Output.Contains(
+                "Authenticate"
+            )
+        );
         Assert.Equal(keys, await ListAsync(node.ClientAddress, "ada:hers"));
-        foreach (string line in new[] { "user add bob:his", "user grant-role bob root", "user grant-role bob app", $"snapshot save {file}" })
+        foreach (
+            string line in new[]
+            {
+                "user add bob:his",
+                "user grant-role bob root",
+                "user grant-role bob app",
+                $"snapshot save {file}",
+            }
+        )
         {
             await RunAsync(node.ClientAddress, "root:pw", line);
         }
@@ -78,14 +115,37 @@ public sealed class SnapshotTests
         using EtcdCaller anybody = new(new Uri(etcd.Address));
         await anybody.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k/1") });
         Assert.Equal(keys, await ListAsync(etcd.Address, "ada:hers"));
-        string token = (await anybody.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "ada", Password = "hers" })).Token!;
-        Assert.Equal(StatusCode.PermissionDenied,
-            (await anybody.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k/1") }, new() { { "token", token } })).Code);
+        string token = (
+            await anybody.CallAsync(
+                EtcdMethods.Authenticate,
+                new AuthenticateRequest { Name = "ada", Password = "hers" }
+            )
+        ).Token!;
+        Assert.Equal(
+            StatusCode.PermissionDenied,
+            (
+                await anybody.RefusalAsync(
+                    EtcdMethods.Put,
+                    new PutRequest { Key = Bytes("k/1") },
+                    new() { { "token", token } }
+                )
+            ).Code
+        );
         Assert.Equal("ada\nbob\nroot\n", await RunAsync(etcd.Address, "bob:his", "user list"));
     }
 
     private static Task<string> RunAsync(string address, string user, string line) =>
-        EtcdctlAsync(["--endpoints", address, "--user", user, "--dial-timeout", "60s", "--command-timeout", "60s", .. line.Split(' ')]);
+        EtcdctlAsync([
+            "--endpoints",
+            address,
+            "--user",
+            user,
+            "--dial-timeout",
+            "60s",
+            "--command-timeout",
+            "60s",
+            .. line.Split(' '),
+        ]);
 
     private static async Task<string> ListAsync(string address, string user)
     {
@@ -99,22 +159,38 @@ public sealed class SnapshotTests
         await store.PutAsync("k/leased", "old");
         foreach (int[] numbers in Enumerable.Range(0, Keys).Chunk(31))
         {
-            await store.CallAsync(EtcdMethods.Txn, new TxnRequest
-            {
-                Success = [.. numbers.Select(i => new RequestOp
+            await store.CallAsync(
+                EtcdMethods.Txn,
+                new TxnRequest
                 {
-                    RequestPut = new PutRequest { Key = Bytes($"k/{i}"), Value = Bytes(new string('v', 33_000 + i)) },
-                })],
-            });
+                    Success =
+                    [
+                        .. numbers.Select(i => new RequestOp
+                        {
+                            RequestPut = new PutRequest
+                            {
+                                Key = Bytes($"k/{i}"),
+                                Value = Bytes(new string('v', 33_000 + i)),
+                            },
+                        }),
+                    ],
+                }
+            );
         }
 
         // The last revision leaves no key.
         await store.PutAsync("k/leased", new string('w', 1 << 20), lease: 7);
-        return (await store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/5") })).Header!.Revision;
+        return (await store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/5") }))
+            .Header!
+            .Revision;
     }
 
-    private static async Task<string[]> DescribeAsync(EtcdCaller store) => [.. (await store.ListAsync("k/")).Kvs!
-        .Select(item => $"{Text(item.Key)} {item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease} {Text(item.Value)}")];
+    private static async Task<string[]> DescribeAsync(EtcdCaller store) =>
+        [
+            .. (await store.ListAsync("k/")).Kvs!.Select(item =>
+                $"{Text(item.Key)} {item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease} {Text(item.Value)}"
+            ),
+        ];
 
     private static async Task<string> EtcdctlAsync(params string[] arguments)
     {

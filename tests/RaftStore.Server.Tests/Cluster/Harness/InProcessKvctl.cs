@@ -3,7 +3,9 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Cluster.Tests.Harness;
 
-/// <summary>Runs <c>kvctl</c> in this process, with a long timeout. Tests of its signals use <see cref="ServerProcess"/>.</summary>
+/// <summary>
+/// Runs <c>kvctl</c> in this process, with a long timeout. Tests of its signals use <see cref="ServerProcess"/>.
+/// </summary>
 internal static class InProcessKvctl
 {
     /// <summary>Runs a command and waits for it to end.</summary>
@@ -14,8 +16,18 @@ internal static class InProcessKvctl
         return (code, kvctl.Output);
     }
 
-    private static InProcessRun Start(string[] arguments) => new(run => CommandRunner.RunAsync(
-        arguments,
-        new CommandIo { Input = Stream.Null, Output = run.Stream, Error = run.Writer, Environment = name => name == "KVCTL_TIMEOUT" ? "40s" : null },
-        run.Stopping));
+    private static InProcessRun Start(string[] arguments) =>
+        new(run =>
+            CommandRunner.RunAsync(
+                arguments,
+                new CommandIo
+                {
+                    Input = Stream.Null,
+                    Output = run.Stream,
+                    Error = run.Writer,
+                    Environment = name => name == "KVCTL_TIMEOUT" ? "40s" : null,
+                },
+                run.Stopping
+            )
+        );
 }

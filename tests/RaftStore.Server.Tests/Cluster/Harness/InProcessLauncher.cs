@@ -11,11 +11,14 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Tests.Harness;
 
-/// <summary>Starts each server in this process, with real ports and a real data directory. A new process would first spend seconds in the JIT
-/// compiler.</summary>
+/// <summary>
+/// Starts each server in this process, with real ports and a real data directory. A new process would first spend
+/// seconds in the JIT compiler.
+/// </summary>
 internal sealed class InProcessLauncher : ILauncher
 {
-    public IRunningProgram Start(IReadOnlyList<string> arguments) => new InProcessRun(run => MainAsync([.. arguments], run));
+    public IRunningProgram Start(IReadOnlyList<string> arguments) =>
+        new InProcessRun(run => MainAsync([.. arguments], run));
 
     /// <summary>What the program's <c>Main</c> does, without its signals and its console.</summary>
     private static async Task<int> MainAsync(string[] arguments, InProcessRun run)
@@ -26,7 +29,15 @@ internal sealed class InProcessLauncher : ILauncher
             {
                 RecoverCommand.Run(rest, run.Writer);
             }
-            else if (SettingSources.Load(arguments, new Hashtable(), Path.Combine(AppContext.BaseDirectory, "none.json"), run.Writer) is { } settings)
+            else if (
+                SettingSources.Load(
+                    arguments,
+                    new Hashtable(),
+                    Path.Combine(AppContext.BaseDirectory, "none.json"),
+                    run.Writer
+                ) is
+                { } settings
+            )
             {
                 await ServeAsync(settings, run);
             }
@@ -47,17 +58,28 @@ internal sealed class InProcessLauncher : ILauncher
 
     private static async Task ServeAsync(ServerSettings settings, InProcessRun run)
     {
-        using ILoggerFactory loggers = LoggerFactory.Create(logging => logging.AddProvider(new WriterLogger(run.Writer)).AddFilter(
-            (category, level) => level >= LogLevel.Information && category?.StartsWith("RaftStore") == true));
+        using ILoggerFactory loggers = LoggerFactory.Create(logging =>
+            logging
+                .AddProvider(new WriterLogger(run.Writer))
+                .AddFilter(
+                    (category, level) => level >= LogLevel.Information && category?.StartsWith("RaftStore") == true
+                )
+        );
         RaftStoreServer server;
         do
         {
-            server = await RaftStoreServer.StartAsync(settings, loggers, FileSystems.Default, tuning: null, onFatal: null, run.Stopping);
+            server = await RaftStoreServer.StartAsync(
+                settings,
+                loggers,
+                FileSystems.Default,
+                tuning: null,
+                onFatal: null,
+                run.Stopping
+            );
             NodeHost host = server.Services.GetRequiredService<NodeHost>();
             await using CancellationTokenRegistration stopping = run.Stopping.Register(() => End(host, run.IsKilled));
             await server.Completion.WaitAsync(CancellationToken.None);
-        }
-        while (server.WantsToRejoin && !run.Stopping.IsCancellationRequested);
+        } while (server.WantsToRejoin && !run.Stopping.IsCancellationRequested);
     }
 
     private static void End(NodeHost host, bool isKilled)
@@ -81,11 +103,17 @@ internal sealed class InProcessLauncher : ILauncher
 
         public bool IsEnabled(LogLevel logLevel) => true;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            writer.WriteLine($"{DateTime.UtcNow:O} {logLevel}: {formatter(state, exception)} {exception}".ReplaceLineEndings(" "));
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) =>
+            writer.WriteLine(
+                $"{DateTime.UtcNow:O} {logLevel}: {formatter(state, exception)} {exception}".ReplaceLineEndings(" ")
+            );
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

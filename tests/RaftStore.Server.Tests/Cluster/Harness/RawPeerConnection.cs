@@ -6,8 +6,10 @@ using System.Text;
 
 namespace RaftStore.Cluster.Tests.Harness;
 
-/// <summary>A connection to a node's peer port from a program that knows the cluster's id and writes whatever it likes. It makes the bytes by hand,
-/// because the product's codec would not send them.</summary>
+/// <summary>
+/// A connection to a node's peer port from a program that knows the cluster's id and writes whatever it likes. It makes
+/// the bytes by hand, because the product's codec would not send them.
+/// </summary>
 internal sealed class RawPeerConnection : IDisposable
 {
     public const byte Control = 1;
@@ -18,9 +20,12 @@ internal sealed class RawPeerConnection : IDisposable
     private readonly uint _sender;
     private readonly uint _target;
 
-    private RawPeerConnection(ulong cluster, uint sender, uint target) => (_cluster, _sender, _target) = (cluster, sender, target);
+    private RawPeerConnection(ulong cluster, uint sender, uint target) =>
+        (_cluster, _sender, _target) = (cluster, sender, target);
 
-    /// <summary>Shakes hands. A node accepts everybody who names its cluster, because it may not know every member yet.</summary>
+    /// <summary>
+    /// Shakes hands. A node accepts everybody who names its cluster, because it may not know every member yet.
+    /// </summary>
     /// <param name="target">The node.</param>
     /// <param name="targetId">Its id.</param>
     /// <param name="cluster">The cluster's id, as <c>GET /v1/cluster</c> shows it.</param>
@@ -29,7 +34,14 @@ internal sealed class RawPeerConnection : IDisposable
     /// <param name="channel"><see cref="Control"/> or <see cref="Bulk"/>.</param>
     /// <param name="port">The peer port to claim.</param>
     public static async Task<RawPeerConnection> ConnectAsync(
-        TestNode target, uint targetId, ulong cluster, uint sender, string name, byte channel, int port = 1)
+        TestNode target,
+        uint targetId,
+        ulong cluster,
+        uint sender,
+        string name,
+        byte channel,
+        int port = 1
+    )
     {
         var connection = new RawPeerConnection(cluster, sender, targetId);
         await connection._socket.ConnectAsync(IPAddress.Loopback, target.PeerPort);
@@ -38,8 +50,21 @@ internal sealed class RawPeerConnection : IDisposable
         const byte Version = (byte)Kv.RulesVersion.Latest;
         byte[] hello =
         [
-            0x08, Version, 0x10, Version, 0x19, .. id, 0x20, .. Varint(sender), .. Text(0x2a, name), 0x30, .. Varint(targetId), .. Text(0x3a, target.Name),
-            0x40, channel, .. Text(0x52, $"127.0.0.1:{port}"),
+            0x08,
+            Version,
+            0x10,
+            Version,
+            0x19,
+            .. id,
+            0x20,
+            .. Varint(sender),
+            .. Text(0x2a, name),
+            0x30,
+            .. Varint(targetId),
+            .. Text(0x3a, target.Name),
+            0x40,
+            channel,
+            .. Text(0x52, $"127.0.0.1:{port}"),
         ];
         byte[] header = new byte[12];
         "RSP1"u8.CopyTo(header);
@@ -50,7 +75,10 @@ internal sealed class RawPeerConnection : IDisposable
         // The response starts in the same way; in a refusal, its first field would be set.
         byte[] handshake = new byte[4096];
         int count = await connection._socket.ReceiveAsync(handshake);
-        Assert.True(count > 12 && handshake[12] != 0x08, $"{target.Name} refuses {name}: {Encoding.UTF8.GetString(handshake, 0, count)}");
+        Assert.True(
+            count > 12 && handshake[12] != 0x08,
+            $"{target.Name} refuses {name}: {Encoding.UTF8.GetString(handshake, 0, count)}"
+        );
         return connection;
     }
 
@@ -93,7 +121,8 @@ internal sealed class RawPeerConnection : IDisposable
 
     public void Dispose() => _socket.Dispose();
 
-    private static byte[] Varint(uint value) => value < 0x80 ? [(byte)value] : [(byte)(value | 0x80), .. Varint(value >> 7)];
+    private static byte[] Varint(uint value) =>
+        value < 0x80 ? [(byte)value] : [(byte)(value | 0x80), .. Varint(value >> 7)];
 
     private static byte[] Text(byte tag, string text) => [tag, (byte)text.Length, .. Encoding.ASCII.GetBytes(text)];
 

@@ -5,8 +5,19 @@ public sealed class SharedCluster : IAsyncLifetime
 {
     internal TestCluster Cluster { get; private set; } = null!;
 
-    public async ValueTask InitializeAsync() => Cluster = await TestCluster.StartAsync(Launchers.Any, 3,
-        "--heartbeat-interval", "200ms", "--election-timeout-min", "10s", "--election-timeout-max", "11s", "--request-timeout", "1m");
+    public async ValueTask InitializeAsync() =>
+        Cluster = await TestCluster.StartAsync(
+            Launchers.Any,
+            3,
+            "--heartbeat-interval",
+            "200ms",
+            "--election-timeout-min",
+            "10s",
+            "--election-timeout-max",
+            "11s",
+            "--request-timeout",
+            "1m"
+        );
 
     public ValueTask DisposeAsync()
     {

@@ -2,8 +2,10 @@ using System.Diagnostics;
 
 namespace RaftStore.Cluster.Tests.Harness;
 
-/// <summary>A real ext4 file system on a loop device with less space behind it than it promises, as on shared storage. Once that is used up, the disk
-/// fails to write what the file system accepted long before.</summary>
+/// <summary>
+/// A real ext4 file system on a loop device with less space behind it than it promises, as on shared storage. Once that
+/// is used up, the disk fails to write what the file system accepted long before.
+/// </summary>
 internal sealed class ThinDisk : IDisposable
 {
     /// <summary>The kernel's setting for how many bytes per second a device may write.</summary>
@@ -20,8 +22,9 @@ internal sealed class ThinDisk : IDisposable
         Directory.CreateDirectory(MountPath);
         try
         {
-            // Other tests' processes may get copies of all mounts, as "ip netns exec" makes them. If the mount above is shared, those copies end together
-            // with the original. Otherwise they would keep the disk in use, and its cached data in memory.
+            // Other tests' processes may get copies of all mounts, as "ip netns exec" makes them. If the mount above is
+            // shared, those copies end together with the original. Otherwise they would keep the disk in use, and its
+            // cached data in memory.
             Run("mount", "--bind", _directory, _directory);
             Run("mount", "--make-shared", _directory);
             Run("mount", "-t", "tmpfs", "-o", "size=400m", "tmpfs", Store);
@@ -48,13 +51,16 @@ internal sealed class ThinDisk : IDisposable
 
     private string RequestKiBPath => $"/sys/block/{Path.GetFileName(_device)}/queue/max_sectors_kb";
 
-    /// <summary>Uses up the space behind it. Parts of files that were only zeros so far have no space from then on.</summary>
+    /// <summary>
+    /// Uses up the space behind it. Parts of files that were only zeros so far have no space from then on.
+    /// </summary>
     public void UseUp()
     {
         Run("sync", "-f", MountPath);
         Run("fallocate", "--dig-holes", Image);
 
-        // Some kernels report success if only the first pages of a request found space. A request of one page is stored whole, or fails.
+        // Some kernels report success if only the first pages of a request found space. A request of one page is stored
+        // whole, or fails.
         _usualRequestKiB ??= File.ReadAllText(RequestKiBPath);
         File.WriteAllText(RequestKiBPath, (Environment.SystemPageSize >> 10).ToString());
         using FileStream filler = new(Filler, FileMode.Create, FileAccess.Write, FileShare.None, bufferSize: 0);
@@ -97,7 +103,8 @@ internal sealed class ThinDisk : IDisposable
         Requires.LoopDevices();
         Assert.SkipUnless(
             File.Exists(ThrottlePath) && File.ReadLines("/proc/self/cgroup").Any(line => line.EndsWith(":blkio:/")),
-            $"{ThrottlePath} is missing, or does not apply to this process.");
+            $"{ThrottlePath} is missing, or does not apply to this process."
+        );
     }
 
     public void Dispose()
@@ -124,7 +131,8 @@ internal sealed class ThinDisk : IDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    // The file system's own journal has nothing to write while the space is used up. A commit would then stop the file system instead of the node.
+    // The file system's own journal has nothing to write while the space is used up. A commit would then stop the file
+    // system instead of the node.
     private void Mount() => Run("mount", "-o", "noatime,lazytime,commit=300", _device!, MountPath);
 
     private static string Run(string program, params string[] arguments)
@@ -136,7 +144,9 @@ internal sealed class ThinDisk : IDisposable
 
     private static (int ExitCode, string Output) TryRun(string program, params string[] arguments)
     {
-        using Process process = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
+        using Process process = Process.Start(
+            new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true }
+        )!;
         string output = process.StandardOutput.ReadToEnd() + process.StandardError.ReadToEnd();
         process.WaitForExit();
         return (process.ExitCode, output);

@@ -2,7 +2,9 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Admin;
 
-/// <summary><c>member list</c>, <c>retain</c> and <c>replace</c>. A replacement has the name of the member that it replaces.</summary>
+/// <summary>
+/// <c>member list</c>, <c>retain</c> and <c>replace</c>. A replacement has the name of the member that it replaces.
+/// </summary>
 public sealed class MemberCommandTests
 {
     private const string Cluster = """
@@ -35,13 +37,22 @@ public sealed class MemberCommandTests
              {"id":"2","name":"n2","role":"learner","healthy":true,"caughtUp":true,"zone":"us","readReplica":true}]}
             """;
         const string Status = """{"id":"1","name":"n1","role":"leader","leader":"n1"}""";
-        using var server = new ScriptedServer(request => Reply.Json(200, request.Target == "/v1/status" ? Status : Placed));
+        using var server = new ScriptedServer(request =>
+            Reply.Json(200, request.Target == "/v1/status" ? Status : Placed)
+        );
 
         Assert.Matches(
-            @"(?s)role +zone +priority .*leader +eu +7 .*read replica +us +0 .*\nNot eu\.\n", (await Shell.RunAsync(server, command.Split(' '))).Text);
-        Assert.Matches("\"survivesLoss\":false.*\"leaderPriority\":7.*\"readReplica\":true",
-            (await Shell.RunAsync(server, [.. command.Split(' '), "-o", "json"])).Text);
-        Assert.Matches("n2 +read replica ", (await Shell.RunAsync(server, "top", "--count", "1", "--interval", "1ms")).Text);
+            @"(?s)role +zone +priority .*leader +eu +7 .*read replica +us +0 .*\nNot eu\.\n",
+            (await Shell.RunAsync(server, command.Split(' '))).Text
+        );
+        Assert.Matches(
+            "\"survivesLoss\":false.*\"leaderPriority\":7.*\"readReplica\":true",
+            (await Shell.RunAsync(server, [.. command.Split(' '), "-o", "json"])).Text
+        );
+        Assert.Matches(
+            "n2 +read replica ",
+            (await Shell.RunAsync(server, "top", "--count", "1", "--interval", "1ms")).Text
+        );
     }
 
     [Fact]
@@ -70,11 +81,15 @@ public sealed class MemberCommandTests
              {"id":"3","name":"c","role":"voter","healthy":true},{"id":"4","name":"d","role":"voter","healthy":true},
              {"id":"5","name":"e","role":"voter","healthy":false}]}
             """;
-        using var server = new ScriptedServer(request => Reply.Json(200, request.Method == "DELETE" ? """{"id":"0"}""" : Five));
+        using var server = new ScriptedServer(request =>
+            Reply.Json(200, request.Method == "DELETE" ? """{"id":"0"}""" : Five)
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, ["member", "retain", .. names.Split(' ')]);
 
-        IEnumerable<string> removed = server.Requests.Where(request => request.Method == "DELETE").Select(request => request.Target.Split('/')[^1]);
+        IEnumerable<string> removed = server
+            .Requests.Where(request => request.Method == "DELETE")
+            .Select(request => request.Target.Split('/')[^1]);
         Assert.Equal((code, removedIds), (ran.Code, string.Join(' ', removed)));
     }
 
@@ -82,13 +97,19 @@ public sealed class MemberCommandTests
     public async Task Replace_EndpointOfTheOldMember_AdvisesToJoinAtAnother()
     {
         Uri other = ScriptedServer.RefusingEndpoint();
-        using ScriptedServer server = Node("""{"id":"1","name":"n1"}""", """{"enabled":false}""", $"http://{other.Authority}");
+        using ScriptedServer server = Node(
+            """{"id":"1","name":"n1"}""",
+            """{"enabled":false}""",
+            $"http://{other.Authority}"
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "replace", "n1", "--peer", "h:4");
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
         Assert.Contains(
-            $"DIRECTORY --listen http://ADDRESS:PORT --join http://{other.Authority} --peer-listen 0.0.0.0:4 --peer-advertise h:4 --insecure\n", ran.Text);
+            $"DIRECTORY --listen http://ADDRESS:PORT --join http://{other.Authority} --peer-listen 0.0.0.0:4 --peer-advertise h:4 --insecure\n",
+            ran.Text
+        );
     }
 
     [Theory]
@@ -97,22 +118,35 @@ public sealed class MemberCommandTests
     [InlineData("member add n4 --peer h:4 --force")]
     public async Task NewMember_ProtectedCluster_GetsEveryFlag(string line)
     {
-        const string Status = """{"id":"1","name":"n1","certificates":[{"for":"nodes","notAfter":"2030-01-01T00:00:00Z"}],"dataKeys":{"current":"0a"}}""";
-        using ScriptedServer server = Node(Status, """{"enabled":true}""", $"https://{ScriptedServer.RefusingEndpoint().Authority}");
+        const string Status =
+            """{"id":"1","name":"n1","certificates":[{"for":"nodes","notAfter":"2030-01-01T00:00:00Z"}],"dataKeys":{"current":"0a"}}""";
+        using ScriptedServer server = Node(
+            Status,
+            """{"enabled":true}""",
+            $"https://{ScriptedServer.RefusingEndpoint().Authority}"
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
 
-        Assert.All(["tls-cert", "tls-key", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "data-key-file", "join-token-file"],
-            flag => Assert.Contains($" --{flag} FILE", ran.Text));
+        Assert.All(
+            ["tls-cert", "tls-key", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "data-key-file", "join-token-file"],
+            flag => Assert.Contains($" --{flag} FILE", ran.Text)
+        );
         Assert.DoesNotContain("--insecure", ran.Text);
     }
 
     /// <summary>Node n1, in a cluster whose n2 has the given client address.</summary>
-    private static ScriptedServer Node(string status, string auth, string client) => new(request => Reply.Json(200, request.Target switch
-    {
-        "/v1/status" => status,
-        "/v1/auth" => auth,
-        "/v1/cluster" => Cluster.Replace("http://h:11", "https://h:11").Replace("http://h:12", client),
-        _ => """{"id":"4","name":"n1","members":[]}""",
-    }));
+    private static ScriptedServer Node(string status, string auth, string client) =>
+        new(request =>
+            Reply.Json(
+                200,
+                request.Target switch
+                {
+                    "/v1/status" => status,
+                    "/v1/auth" => auth,
+                    "/v1/cluster" => Cluster.Replace("http://h:11", "https://h:11").Replace("http://h:12", client),
+                    _ => """{"id":"4","name":"n1","members":[]}""",
+                }
+            )
+        );
 }

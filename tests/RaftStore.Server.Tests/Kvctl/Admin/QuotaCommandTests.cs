@@ -13,7 +13,10 @@ public sealed class QuotaCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "quota", "set", "a", "10MiB", "--keys", "5");
 
-        Assert.Equal((0, "PUT", "/v1/quotas?prefix=a"), (ran.Code, server.Requests[^1].Method, server.Requests[^1].Target));
+        Assert.Equal(
+            (0, "PUT", "/v1/quotas?prefix=a"),
+            (ran.Code, server.Requests[^1].Method, server.Requests[^1].Target)
+        );
         Assert.Equal("""{"maxBytes":10485760,"maxKeys":5}""", server.Requests[^1].BodyText);
         Assert.Matches(@"a/ +20\S* MiB +10\S* MiB +3 +- +200 %", ran.Text);
         Assert.Contains("above its quota", ran.Error);
@@ -49,7 +52,10 @@ public sealed class QuotaCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "quota", "delete", "--base64", "AP8");
 
-        Assert.Equal((1, "DELETE", "/v1/quotas?prefix64=AP8"), (ran.Code, server.Requests[^1].Method, server.Requests[^1].Target));
+        Assert.Equal(
+            (1, "DELETE", "/v1/quotas?prefix64=AP8"),
+            (ran.Code, server.Requests[^1].Method, server.Requests[^1].Target)
+        );
     }
 
     [Theory]

@@ -36,11 +36,26 @@ public sealed class SettingsCommandTests
     {
         using ScriptedServer server = new(Reply.Json(200, Body));
 
-        Shell.Ran ran = await Shell.RunAsync(server, "settings", "set", "quotaBytes=1GiB", "historyAge=10m", "requestCostMax=7", "-o", "json");
+        Shell.Ran ran = await Shell.RunAsync(
+            server,
+            "settings",
+            "set",
+            "quotaBytes=1GiB",
+            "historyAge=10m",
+            "requestCostMax=7",
+            "-o",
+            "json"
+        );
 
         ran.AssertExit(0, Body + "\n");
-        Assert.Equal(("PATCH", "application/json"), (server.Requests[^1].Method, server.Requests[^1].Headers["Content-Type"]));
-        Assert.Equal("""{"quotaBytes":1073741824,"historyAge":"10m","requestCostMax":7}""", server.Requests[^1].BodyText);
+        Assert.Equal(
+            ("PATCH", "application/json"),
+            (server.Requests[^1].Method, server.Requests[^1].Headers["Content-Type"])
+        );
+        Assert.Equal(
+            """{"quotaBytes":1073741824,"historyAge":"10m","requestCostMax":7}""",
+            server.Requests[^1].BodyText
+        );
     }
 
     [Fact]

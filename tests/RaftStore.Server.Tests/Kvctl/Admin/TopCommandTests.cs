@@ -15,8 +15,12 @@ public sealed class TopCommandTests
         string[][] rows = [.. ran.Text.Split('\n').Where(line => line.StartsWith("  n1")).Select(Words)];
         Assert.Equal(2, rows.Length);
         Assert.All(rows, row => Assert.True(long.Parse(row[2]) > 0));
-        Assert.All(rows, row => Assert.Equal(
-            ["n1", "leader", "0", "0.4", "ms", "2.5", "ms", "150", "MiB", "7", "1.5", "KiB", "healthy"], [.. row[..2], .. row[3..]]));
+        Assert.All(rows, row =>
+            Assert.Equal(
+                ["n1", "leader", "0", "0.4", "ms", "2.5", "ms", "150", "MiB", "7", "1.5", "KiB", "healthy"],
+                [.. row[..2], .. row[3..]]
+            )
+        );
         Assert.Equal((0, ""), (ran.Code, ran.Error));
     }
 
@@ -25,12 +29,21 @@ public sealed class TopCommandTests
     {
         using ScriptedServer node = Node(() => 5);
 
-        Shell.Ran ran = await Shell.RunAsync(["top", "--count", "2", "--interval", "1ms", "--endpoints", $"{node.Endpoint}"], [], isTerminal: true, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["top", "--count", "2", "--interval", "1ms", "--endpoints", $"{node.Endpoint}"],
+            [],
+            isTerminal: true,
+            _ => null
+        );
 
         string[] pictures = ran.Text.Split("\e[H\e[J");
         Assert.Equal((3, ""), (pictures.Length, pictures[0]));
-        Assert.All(pictures[1..], picture => Assert.StartsWith("cluster 000000000000000c, leader n1, term 4, ", picture));
-        Assert.All(pictures[1..], picture => Assert.All(picture.Split('\n'), line => Assert.InRange(line.Length, 0, 80)));
+        Assert.All(pictures[1..], picture =>
+            Assert.StartsWith("cluster 000000000000000c, leader n1, term 4, ", picture)
+        );
+        Assert.All(pictures[1..], picture =>
+            Assert.All(picture.Split('\n'), line => Assert.InRange(line.Length, 0, 80))
+        );
     }
 
     [Theory]
@@ -51,19 +64,33 @@ public sealed class TopCommandTests
 
         Shell.Ran ran = await Shell.RunAsync([gone], "top");
 
-        Assert.Equal((4, $"kvctl: top: no node responded ({gone.Authority}). Is the cluster up, and are these its addresses (--endpoints)?"),
-            (ran.Code, ran.Error.TrimEnd()));
+        Assert.Equal(
+            (
+                4,
+                $"kvctl: top: no node responded ({gone.Authority}). Is the cluster up, and are these its addresses (--endpoints)?"
+            ),
+            (ran.Code, ran.Error.TrimEnd())
+        );
     }
 
     private static string[] Words(string line) => line.Split(' ', StringSplitOptions.RemoveEmptyEntries);
 
-    private static ScriptedServer Node(Func<long> revision) => new(request => request.Target == "/v1/status"
-        ? Reply.Json(200, $$"""
-            {"id":"1","name":"n1","clusterId":"000000000000000c","role":"leader","term":4,"leader":"n1","commitIndex":100,"appliedIndex":100,
-             "revision":{{revision()}},"keys":7,"bytes":1536,"memory":{"usedBytes":157286400,"limitBytes":1073741824},
-             "syncLatency":{"p50Us":400,"p99Us":2500,"maxUs":9000} }
-            """)
-        : Reply.Json(200, """
-            {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","role":"voter","healthy":true}]}
-            """));
+    private static ScriptedServer Node(Func<long> revision) =>
+        new(request =>
+            request.Target == "/v1/status"
+                ? Reply.Json(
+                    200,
+                    $$"""
+                    {"id":"1","name":"n1","clusterId":"000000000000000c","role":"leader","term":4,"leader":"n1","commitIndex":100,"appliedIndex":100,
+                     "revision":{{revision()}},"keys":7,"bytes":1536,"memory":{"usedBytes":157286400,"limitBytes":1073741824},
+                     "syncLatency":{"p50Us":400,"p99Us":2500,"maxUs":9000} }
+                    """
+                )
+                : Reply.Json(
+                    200,
+                    """
+                    {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","role":"voter","healthy":true}]}
+                    """
+                )
+        );
 }

@@ -8,8 +8,11 @@ namespace RaftStore.Kvctl.Tests.Auth;
 public sealed class AuthCommandTests : IDisposable
 {
     private readonly string _home = Directory.CreateTempSubdirectory("raftstore-auth-").FullName;
-    private readonly ScriptedServer _server = new(request => request.Target == "/v1/auth/login"
-        ? Reply.Json(200, """{"token":"rst_1","expires":"2030-01-01T00:00:00Z"}""") : Reply.Value("v", 5));
+    private readonly ScriptedServer _server = new(request =>
+        request.Target == "/v1/auth/login"
+            ? Reply.Json(200, """{"token":"rst_1","expires":"2030-01-01T00:00:00Z"}""")
+            : Reply.Value("v", 5)
+    );
 
     public void Dispose()
     {
@@ -35,7 +38,9 @@ public sealed class AuthCommandTests : IDisposable
         made.AssertOk();
         await RunAsync("login", "ada");
 
-        Assert.Null(await ShownAsync("--cert", Path.Combine(_home, "web.crt"), "--key", Path.Combine(_home, "web.key")));
+        Assert.Null(
+            await ShownAsync("--cert", Path.Combine(_home, "web.crt"), "--key", Path.Combine(_home, "web.key"))
+        );
     }
 
     // Defect: kvctl crashed if the CA came from another tool and was less than an hour old, or if it had expired.
@@ -48,7 +53,10 @@ public sealed class AuthCommandTests : IDisposable
         CertificateRequest request = new("CN=mine", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
-        using X509Certificate2 ca = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(firstDay), DateTimeOffset.UtcNow.AddDays(firstDay + 1));
+        using X509Certificate2 ca = request.CreateSelfSigned(
+            DateTimeOffset.UtcNow.AddDays(firstDay),
+            DateTimeOffset.UtcNow.AddDays(firstDay + 1)
+        );
         await File.WriteAllTextAsync(Path.Combine(_home, "ca.crt"), ca.ExportCertificatePem());
         await File.WriteAllTextAsync(Path.Combine(_home, "ca.key"), key.ExportPkcs8PrivateKeyPem());
 
@@ -71,11 +79,11 @@ public sealed class AuthCommandTests : IDisposable
         return _server.Requests[^1].Headers.GetValueOrDefault("Authorization");
     }
 
-    private Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync([.. args, "--endpoints", _server.Endpoint.Authority], [], isTerminal: false,
-        name => name switch
-        {
-            "HOME" => _home,
-            "KVCTL_PASSWORD" => "secret",
-            _ => null,
-        });
+    private Task<Shell.Ran> RunAsync(params string[] args) =>
+        Shell.RunAsync([.. args, "--endpoints", _server.Endpoint.Authority], [], isTerminal: false, name => name switch
+            {
+                "HOME" => _home,
+                "KVCTL_PASSWORD" => "secret",
+                _ => null,
+            });
 }

@@ -34,7 +34,8 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
     }
 
     /// <summary>Changes a quota's limit. Like a change of users, this creates no revision.</summary>
-    public void SetQuota(long maxKeys) => Apply(new SetQuotaCommand("quota/"u8.ToArray(), MaxKeys: maxKeys).Encode().Span);
+    public void SetQuota(long maxKeys) =>
+        Apply(new SetQuotaCommand("quota/"u8.ToArray(), MaxKeys: maxKeys).Encode().Span);
 
     public void Prune(ArchiveFile verified, int keep, Action? afterEach = null)
     {
@@ -57,7 +58,12 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
     {
         using KvReader reader = Open();
         ArchiveFile file = new(Cluster, reader.View.Revision, Now, After: null, Archive.KeyId);
-        Archive.Write(file, Metadata(reader.View), content => reader.WriteSnapshot(content), _ => afterWriting?.Invoke(PathOf(file)));
+        Archive.Write(
+            file,
+            Metadata(reader.View),
+            content => reader.WriteSnapshot(content),
+            _ => afterWriting?.Invoke(PathOf(file))
+        );
         Archive.Publish(Manifest = Manifest.With(file));
         return file;
     }
@@ -68,9 +74,15 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
     {
         using KvReader reader = Open();
         ArchiveFile file = new(Cluster, reader.View.Revision, Now.AddSeconds(lateSeconds), after, Archive.KeyId);
-        Archive.Write(file, Metadata(reader.View),
-            content => _ = ChangeArchiveWriter.Write(reader, after, ArchiveFile.ToUnixMs(file.Time), Manifest.Last?.Name ?? "", content).Sum(),
-            _ => afterWriting?.Invoke());
+        Archive.Write(
+            file,
+            Metadata(reader.View),
+            content =>
+                _ = ChangeArchiveWriter
+                    .Write(reader, after, ArchiveFile.ToUnixMs(file.Time), Manifest.Last?.Name ?? "", content)
+                    .Sum(),
+            _ => afterWriting?.Invoke()
+        );
         Archive.Publish(Manifest = Manifest.With(file));
         return file;
     }
@@ -92,7 +104,12 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
     }
 
     private static SnapshotMetadata Metadata(KvView view) =>
-        new(new EntryId(view.AppliedIndex, 1), view.ClusterTimeMs, InitialCluster.Create([("n1", "127.0.0.1:7501")]), LengthBytes: 0);
+        new(
+            new EntryId(view.AppliedIndex, 1),
+            view.ClusterTimeMs,
+            InitialCluster.Create([("n1", "127.0.0.1:7501")]),
+            LengthBytes: 0
+        );
 
     private KvReader Open()
     {

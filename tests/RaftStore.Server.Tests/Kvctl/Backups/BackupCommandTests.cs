@@ -6,7 +6,8 @@ namespace RaftStore.Kvctl.Tests.Backups;
 /// <summary><c>backup list</c>, <c>verify</c> and <c>restore</c> on a directory, and the files behind them.</summary>
 public sealed class BackupCommandTests : IDisposable
 {
-    private const int HeaderBytes = 40, ChunkBytes = (64 << 10) + 16;
+    private const int HeaderBytes = 40,
+        ChunkBytes = (64 << 10) + 16;
 
     private readonly TempDirectory _directory = new();
 
@@ -112,7 +113,10 @@ public sealed class BackupCommandTests : IDisposable
     {
         ArchiveFile newestBackup = WriteTwoRanges();
 
-        Assert.Contains("\ngap:        revisions 7 to 8\nrestorable: revisions 9 to 11, ", (await RunAsync("list", Target)).Text);
+        Assert.Contains(
+            "\ngap:        revisions 7 to 8\nrestorable: revisions 9 to 11, ",
+            (await RunAsync("list", Target)).Text
+        );
         Assert.Equal(0, (await RunAsync("verify", Target)).Code);
 
         File.Delete(Path.Combine(Target, newestBackup.Path));
@@ -140,7 +144,9 @@ public sealed class BackupCommandTests : IDisposable
         source.Put(1);
         source.Prune(source.Backup(), keep: 1);
 
-        BackupException failure = Assert.Throws<BackupException>(() => source.Archive.Restore(catalog, new RestorePoint(), _ => { }));
+        BackupException failure = Assert.Throws<BackupException>(() =>
+            source.Archive.Restore(catalog, new RestorePoint(), _ => { })
+        );
 
         Assert.StartsWith($"{pruned.Path} is no longer in the target", failure.Message);
     }
@@ -152,7 +158,11 @@ public sealed class BackupCommandTests : IDisposable
         using ArchiveFixture fork = new(Target, cluster: 0xcd);
         fork.Backup();
 
-        AssertRefused(await RestoreAsync(), 2, "--source-cluster: 00000000000000ab (members n1; last written at 2026-03-01T00:00:15.000Z), 00000000000000cd");
+        AssertRefused(
+            await RestoreAsync(),
+            2,
+            "--source-cluster: 00000000000000ab (members n1; last written at 2026-03-01T00:00:15.000Z), 00000000000000cd"
+        );
         Assert.Equal(0, (await RestoreAsync("--source-cluster", "00000000000000cd")).Code);
     }
 
@@ -188,14 +198,14 @@ public sealed class BackupCommandTests : IDisposable
         source.Put(4, valueBytes: 70_000);
         string older = source.PathOf(source.Backup());
         Change(source.PathOf(source.Backup()), bytes => how switch
-        {
-            "flipped" => [.. bytes[..100_000], (byte)(bytes[100_000] ^ 1), .. bytes[100_001..]],
-            "truncated at a chunk" => bytes[..At(2)],
-            "truncated to the header" => bytes[..At(0)],
-            "reordered" => [.. bytes[..At(1)], .. bytes[At(2)..At(3)], .. bytes[At(1)..At(2)], .. bytes[At(3)..]],
-            "extended" => [.. bytes, 0],
-            _ => File.ReadAllBytes(older),
-        });
+            {
+                "flipped" => [.. bytes[..100_000], (byte)(bytes[100_000] ^ 1), .. bytes[100_001..]],
+                "truncated at a chunk" => bytes[..At(2)],
+                "truncated to the header" => bytes[..At(0)],
+                "reordered" => [.. bytes[..At(1)], .. bytes[At(2)..At(3)], .. bytes[At(1)..At(2)], .. bytes[At(3)..]],
+                "extended" => [.. bytes, 0],
+                _ => File.ReadAllBytes(older),
+            });
 
         AssertRefused(await RestoreAsync("--key-file", key), 6, "is not authentic");
 
@@ -209,9 +219,16 @@ public sealed class BackupCommandTests : IDisposable
         source.Backup();
         source.Put(1);
 
-        Assert.Equal(-1, (await File.ReadAllBytesAsync(source.PathOf(source.Changes(after: 1)))).AsSpan().IndexOf("key1"u8));
+        Assert.Equal(
+            -1,
+            (await File.ReadAllBytesAsync(source.PathOf(source.Changes(after: 1)))).AsSpan().IndexOf("key1"u8)
+        );
         AssertRefused(await RestoreAsync(), 6, "is encrypted. Give the key file");
-        AssertRefused(await RestoreAsync("--key-file", KeyFile("wrong", 'b')), 6, $"encrypted with key {source.Archive.KeyId}, which is not in the key file");
+        AssertRefused(
+            await RestoreAsync("--key-file", KeyFile("wrong", 'b')),
+            6,
+            $"encrypted with key {source.Archive.KeyId}, which is not in the key file"
+        );
         AssertRefused(await RestoreAsync("--key-file", KeyFile("empty")), 2, "openssl rand -hex 32");
         Assert.Equal(0, (await RestoreAsync("--key-file", KeyFile("rotated", 'b', 'a'))).Code);
     }
@@ -230,7 +247,9 @@ public sealed class BackupCommandTests : IDisposable
         using ArchiveFixture source = new(Target);
         source.Put(8, valueBytes: 70_000);
 
-        BackupException failure = Assert.Throws<BackupException>(() => source.Backup(path => Change(path, bytes => new byte[bytes.Length])));
+        BackupException failure = Assert.Throws<BackupException>(() =>
+            source.Backup(path => Change(path, bytes => new byte[bytes.Length]))
+        );
 
         Assert.Equal(BackupError.Unreadable, failure.Error);
         Assert.Empty(Directory.GetFiles(Target, "*", SearchOption.AllDirectories));
@@ -243,7 +262,9 @@ public sealed class BackupCommandTests : IDisposable
         long after = source.Backup().Revision;
         source.Put(3);
 
-        Assert.Throws<BackupException>(() => source.Changes(after, () => throw new BackupException(BackupError.Unavailable, "the target is gone")));
+        Assert.Throws<BackupException>(() =>
+            source.Changes(after, () => throw new BackupException(BackupError.Unavailable, "the target is gone"))
+        );
 
         Assert.Equal(after + 3, Assert.Single(source.Archive.List(source.Cluster).Ranges()).LastRevision);
     }
@@ -251,8 +272,13 @@ public sealed class BackupCommandTests : IDisposable
     [Fact]
     public void Prune_KeepsTheNewestVerifiedBackupsAndTouchesNothingElse()
     {
-        using ArchiveFixture source = new(Target), other = new(Target, cluster: 0xcd);
-        string[] foreign = [other.PathOf(other.Backup()), Path.Combine(Path.GetDirectoryName(source.PathOf(source.Backup()))!, "0-notes.txt")];
+        using ArchiveFixture source = new(Target),
+            other = new(Target, cluster: 0xcd);
+        string[] foreign =
+        [
+            other.PathOf(other.Backup()),
+            Path.Combine(Path.GetDirectoryName(source.PathOf(source.Backup()))!, "0-notes.txt"),
+        ];
         File.WriteAllText(foreign[1], "");
         List<ArchiveFile> files = [];
         for (int after = 1; after <= 4; after++)
@@ -261,15 +287,22 @@ public sealed class BackupCommandTests : IDisposable
             files.AddRange(source.Changes(after), source.Backup());
         }
 
-        Assert.Same(source.Manifest, source.Manifest.Pruned(new RetentionPolicy(1, 0, 0, 0), files[7] with { Revision = 9 }));
+        Assert.Same(
+            source.Manifest,
+            source.Manifest.Pruned(new RetentionPolicy(1, 0, 0, 0), files[7] with { Revision = 9 })
+        );
         source.Prune(files[7], keep: 2);
 
         BackupCatalog left = source.Archive.List(source.Cluster);
-        Assert.Equal(files[4..].Select(file => file.Name), left.Backups.Concat(left.Changes).Select(file => file.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            files[4..].Select(file => file.Name),
+            left.Backups.Concat(left.Changes).Select(file => file.Name).Order(StringComparer.Ordinal)
+        );
         Assert.All(foreign, path => Assert.True(File.Exists(path), path));
     }
 
-    // Defect: backups that were away for a moment made the cluster delete their changes, and then the backups themselves.
+    // Defect: backups that were away for a moment made the cluster delete their changes, and then the backups
+    // themselves.
     [Fact]
     public void Pruned_BackupsLostAndRepaired_KeepsThemAndTheirChangesUntilTheRulesDropThem()
     {
@@ -316,7 +349,8 @@ public sealed class BackupCommandTests : IDisposable
     public async Task Verify_AfterEncryptionWasTurnedOn_SkipsTheOlderFiles()
     {
         string key = KeyFile("key", 'a');
-        using ArchiveFixture plain = new(Target), encrypted = new(Target, key);
+        using ArchiveFixture plain = new(Target),
+            encrypted = new(Target, key);
         plain.Backup();
         encrypted.Put(1);
         encrypted.Backup();
@@ -325,11 +359,15 @@ public sealed class BackupCommandTests : IDisposable
         AssertRefused(await RunAsync("verify", Target), 6, "is encrypted. Give the key file");
     }
 
-    // Defect: the restore stopped at the first change that was dated later, and left out all changes after the clock was corrected.
+    // Defect: the restore stopped at the first change that was dated later, and left out all changes after the clock
+    // was corrected.
     [Theory]
     [InlineData(1800, 2)]
     [InlineData(-1800, 3)]
-    public async Task Restore_TimeAroundAWrongClock_IsExactAfterItAndNamesTheRevisionsWithinIt(int errorSeconds, int first)
+    public async Task Restore_TimeAroundAWrongClock_IsExactAfterItAndNamesTheRevisionsWithinIt(
+        int errorSeconds,
+        int first
+    )
     {
         using ArchiveFixture source = new(Target);
         source.Backup();
@@ -341,18 +379,24 @@ public sealed class BackupCommandTests : IDisposable
         source.Put(3);
         source.Changes(after: 4);
 
-        AssertRefused(await RestoreAsync("--time", "2026-03-01T00:00:04.5Z"), 6, $"one of the revisions {first} to {first + 1}");
+        AssertRefused(
+            await RestoreAsync("--time", "2026-03-01T00:00:04.5Z"),
+            6,
+            $"one of the revisions {first} to {first + 1}"
+        );
         Assert.StartsWith("restored revision 6 ", (await RestoreAsync("--time", "2026-03-01T00:00:09.5Z")).Text);
         Directory.Delete(Data, recursive: true);
         Shell.Ran inexact = await RestoreAsync("--time", "2026-03-01T00:00:04.5Z", "--allow-inexact");
         Assert.StartsWith($"restored revision {first} ", inexact.Text);
     }
 
-    private static void Change(string path, Func<byte[], byte[]> change) => File.WriteAllBytes(path, change(File.ReadAllBytes(path)));
+    private static void Change(string path, Func<byte[], byte[]> change) =>
+        File.WriteAllBytes(path, change(File.ReadAllBytes(path)));
 
     private static Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(["backup", .. args]);
 
-    private Task<Shell.Ran> RestoreAsync(params string[] options) => RunAsync(["restore", Target, "--data", Data, .. options]);
+    private Task<Shell.Ran> RestoreAsync(params string[] options) =>
+        RunAsync(["restore", Target, "--data", Data, .. options]);
 
     private void AssertRefused(Shell.Ran ran, int code, string error)
     {
@@ -368,7 +412,9 @@ public sealed class BackupCommandTests : IDisposable
         return path;
     }
 
-    /// <summary>Revisions 1 to 6, in overlapping files, and 9 to 11. Revisions 2, 3 and 7 are made at seconds 2, 3 and 9.</summary>
+    /// <summary>
+    /// Revisions 1 to 6, in overlapping files, and 9 to 11. Revisions 2, 3 and 7 are made at seconds 2, 3 and 9.
+    /// </summary>
     /// <returns>The newer backup.</returns>
     private ArchiveFile WriteTwoRanges()
     {

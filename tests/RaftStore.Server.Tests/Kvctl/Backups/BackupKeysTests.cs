@@ -8,8 +8,10 @@ namespace RaftStore.Kvctl.Tests.Backups;
 /// <summary>Which part of a key file encrypts, and which files are refused.</summary>
 public sealed class BackupKeysTests : IDisposable
 {
-    private const string Hex = "00112233445566778899aabbccddeeff00112233445566778899AABBCCDDEEFF", Base64 = "q83vASNFZ4mrze8BI0VniavN7wEjRWeJq83vASNF+/8=";
-    private const string Comment = "# RaftStore backup key, do not delete", Passphrase = "correct horse battery staple, twice over";
+    private const string Hex = "00112233445566778899aabbccddeeff00112233445566778899AABBCCDDEEFF",
+        Base64 = "q83vASNFZ4mrze8BI0VniavN7wEjRWeJq83vASNF+/8=";
+    private const string Comment = "# RaftStore backup key, do not delete",
+        Passphrase = "correct horse battery staple, twice over";
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
 
@@ -73,7 +75,14 @@ public sealed class BackupKeysTests : IDisposable
     }
 
     private static string IdOf(byte[] secret) =>
-        Convert.ToHexStringLower(HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, outputLength: 4, info: "raftstore backup key id"u8.ToArray()));
+        Convert.ToHexStringLower(
+            HKDF.DeriveKey(
+                HashAlgorithmName.SHA256,
+                secret,
+                outputLength: 4,
+                info: "raftstore backup key id"u8.ToArray()
+            )
+        );
 
     private BackupKeys Load(byte[] content)
     {
@@ -84,6 +93,14 @@ public sealed class BackupKeysTests : IDisposable
     private async Task<Shell.Ran> RestoreAsync(params string[] lines)
     {
         await File.WriteAllLinesAsync(KeyPath, lines);
-        return await Shell.RunAsync(["backup", "restore", Target, "--key-file", KeyPath, "--data", $"{_directory}/data"]);
+        return await Shell.RunAsync([
+            "backup",
+            "restore",
+            Target,
+            "--key-file",
+            KeyPath,
+            "--data",
+            $"{_directory}/data",
+        ]);
     }
 }

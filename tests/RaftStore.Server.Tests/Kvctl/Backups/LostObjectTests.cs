@@ -7,7 +7,9 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Kvctl.Tests.Backups;
 
 /// <summary>Removes, damages or hides each object of an archive in turn, and restores every point.</summary>
-/// <remarks>The archive's store has one key less than its revision. The limit of its quota stands for the users and settings.</remarks>
+/// <remarks>
+/// The archive's store has one key less than its revision. The limit of its quota stands for the users and settings.
+/// </remarks>
 public sealed class LostObjectTests : IDisposable
 {
     private static readonly DateTime Start = new(2026, 3, 1, 0, 0, 0, DateTimeKind.Utc);
@@ -15,8 +17,19 @@ public sealed class LostObjectTests : IDisposable
     /// <summary>Restore points, with the revision and the quota's limit at each.</summary>
     private static readonly (RestorePoint Point, long Revision, long Limit)[] States =
     [
-        (new(), 6, 3), (new(2), 2, 0), (new(3), 3, 0), (new(4), 4, 1), (new(5), 5, 1), (new(6), 6, 2),
-        (At(2.5), 2, 0), (At(4.5), 3, 0), (At(5.5), 3, 1), (At(10.5), 5, 1), (At(11.5), 5, 2), (At(14.5), 6, 2), (At(15.5), 6, 3),
+        (new(), 6, 3),
+        (new(2), 2, 0),
+        (new(3), 3, 0),
+        (new(4), 4, 1),
+        (new(5), 5, 1),
+        (new(6), 6, 2),
+        (At(2.5), 2, 0),
+        (At(4.5), 3, 0),
+        (At(5.5), 3, 1),
+        (At(10.5), 5, 1),
+        (At(11.5), 5, 2),
+        (At(14.5), 6, 2),
+        (At(15.5), 6, 3),
     ];
 
     private readonly TempDirectory _directory = new();
@@ -76,7 +89,8 @@ public sealed class LostObjectTests : IDisposable
         Assert.NotEqual(0, refused);
     }
 
-    // SeaweedFS 4.18 counts the deleted objects of a versioned bucket against a page, and then says that the listing is complete.
+    // SeaweedFS 4.18 counts the deleted objects of a versioned bucket against a page, and then says that the listing is
+    // complete.
     [Fact]
     public void Restore_ListingsLeaveOutAnyObjectOrAll_IsExactAtEveryPoint()
     {
@@ -87,13 +101,18 @@ public sealed class LostObjectTests : IDisposable
         }
     }
 
-    // MinIO 2025-01-20 ends the response early if an object fails its checksum. Defect: that counted as a passing failure of the target.
+    // MinIO 2025-01-20 ends the response early if an object fails its checksum. Defect: that counted as a passing
+    // failure of the target.
     [Fact]
     public void Restore_AnyObjectFailsEveryRead_IsExactOrNamesIt()
     {
         foreach (string name in Paths.Select(path => Path.GetFileName(path)))
         {
-            using BackupArchive archive = new(new FaultyTarget(_directory.FullName, hidden: "none", failing: name), "failing", keyFile: null);
+            using BackupArchive archive = new(
+                new FaultyTarget(_directory.FullName, hidden: "none", failing: name),
+                "failing",
+                keyFile: null
+            );
             Assert.All(Refusals(archive), why => Assert.Contains(name, why));
         }
     }
@@ -143,7 +162,10 @@ public sealed class LostObjectTests : IDisposable
             {
                 using KvStore store = archive.Restore(archive.List(_source.Cluster), point, _ => { }).Store;
                 long restoredLimit = store.Current.Table<QuotasView>().All is [var quota] ? quota.MaxKeys : 0;
-                Assert.Equal((point, revision, revision - 1, limit), (point, store.Current.Revision, store.Current.KeyCount, restoredLimit));
+                Assert.Equal(
+                    (point, revision, revision - 1, limit),
+                    (point, store.Current.Revision, store.Current.KeyCount, restoredLimit)
+                );
             }
             catch (BackupException refusal)
             {
@@ -154,20 +176,26 @@ public sealed class LostObjectTests : IDisposable
         return refusals;
     }
 
-    /// <summary>A directory whose listings leave out the names that start with a text, and in which one file cannot be read.</summary>
+    /// <summary>
+    /// A directory whose listings leave out the names that start with a text, and in which one file cannot be read.
+    /// </summary>
     private sealed class FaultyTarget(string root, string hidden, string? failing = null) : BackupTarget
     {
         public override IEnumerable<string> ListFolders() => [];
 
         public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before) =>
-            new DirectoryInfo(Path.Combine(root, folder)).GetFiles().Select(file => (file.Name, file.Length))
+            new DirectoryInfo(Path.Combine(root, folder))
+                .GetFiles()
+                .Select(file => (file.Name, file.Length))
                 .Where(file => IsBetween(file.Name, after, before) && !file.Name.StartsWith(hidden));
 
         public override void Write(string path, Action<SnapshotSink> write) => throw new NotSupportedException();
 
         public override IReadableFile Open(string path) =>
-            Path.GetFileName(path) == failing ? throw new BackupException(BackupError.Unavailable, "the response ended early")
-            : File.Exists(Path.Combine(root, path)) ? FileSystems.Default.Open(Path.Combine(root, path), FileOpenMode.Read)
+            Path.GetFileName(path) == failing
+                ? throw new BackupException(BackupError.Unavailable, "the response ended early")
+            : File.Exists(Path.Combine(root, path))
+                ? FileSystems.Default.Open(Path.Combine(root, path), FileOpenMode.Read)
             : throw new BackupException(BackupError.NotFound, "no such file");
 
         public override void Delete(string path) => throw new NotSupportedException();

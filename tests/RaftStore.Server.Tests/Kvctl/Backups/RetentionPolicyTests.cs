@@ -3,7 +3,9 @@ using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.Tests.Backups;
 
-/// <summary>Which backups survive if the policy is applied after each new one. The rules are those of <c>restic forget</c>.</summary>
+/// <summary>
+/// Which backups survive if the policy is applied after each new one. The rules are those of <c>restic forget</c>.
+/// </summary>
 public sealed class RetentionPolicyTests
 {
     private static readonly RetentionPolicy Default = new(Last: 24, Hourly: 24, Daily: 7, Weekly: 4);
@@ -17,7 +19,10 @@ public sealed class RetentionPolicyTests
     {
         Take(Default, Hours(Monday, (42 * 24) + 12));
 
-        Assert.Equal("03-29 23, 04-05 23, 04-07 23, 04-08 23, 04-09 23, 04-10 23, 04-11 23, 04-12 12", Describe(_kept.Take(8)));
+        Assert.Equal(
+            "03-29 23, 04-05 23, 04-07 23, 04-08 23, 04-09 23, 04-10 23, 04-11 23, 04-12 12",
+            Describe(_kept.Take(8))
+        );
         Assert.Equal(7 + 24, _kept.Count);
     }
 
@@ -26,7 +31,13 @@ public sealed class RetentionPolicyTests
     [InlineData(1, 3, 0, 0, "03-08 23, 03-09 00, 03-09 01")]
     [InlineData(1, 0, 3, 0, "03-07 23, 03-08 23, 03-09 01")]
     [InlineData(1, 0, 0, 3, "03-08 23, 03-09 01")]
-    public void Select_OneRule_KeepsTheLastBackupOfEachPeriod(int last, int hourly, int daily, int weekly, string expected)
+    public void Select_OneRule_KeepsTheLastBackupOfEachPeriod(
+        int last,
+        int hourly,
+        int daily,
+        int weekly,
+        string expected
+    )
     {
         Take(new RetentionPolicy(last, hourly, daily, weekly), Hours(Monday, (7 * 24) + 2));
 
@@ -60,7 +71,8 @@ public sealed class RetentionPolicyTests
         Assert.InRange(_kept.Count, 3, 6);
     }
 
-    private static IEnumerable<DateTime> Hours(DateTime start, int count) => Enumerable.Range(0, count).Select(hour => start.AddHours(hour));
+    private static IEnumerable<DateTime> Hours(DateTime start, int count) =>
+        Enumerable.Range(0, count).Select(hour => start.AddHours(hour));
 
     private static string Describe(IEnumerable<ArchiveFile> backups) =>
         string.Join(", ", backups.Select(backup => backup.Time.ToString("MM-dd HH")));
@@ -69,7 +81,10 @@ public sealed class RetentionPolicyTests
     {
         foreach (DateTime time in times)
         {
-            _kept = policy.Select([.. _kept, new ArchiveFile(new ClusterId(1), ++_revision, time, After: null, KeyId: null)]);
+            _kept = policy.Select([
+                .. _kept,
+                new ArchiveFile(new ClusterId(1), ++_revision, time, After: null, KeyId: null),
+            ]);
         }
     }
 }

@@ -33,14 +33,24 @@ public sealed class BenchCommandTests
     [InlineData(8)]
     public async Task Bench_Get_WritesTheKeysFirstAndReadsOnlyThose(int clients)
     {
-        using var server = new ScriptedServer(request => request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)) { Cluster = Led };
+        using var server = new ScriptedServer(request =>
+            request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)
+        )
+        {
+            Cluster = Led,
+        };
 
         JsonElement json = await RunAsync(0, server, "get", "--clients", $"{clients}", "--keys", "20");
 
-        var written = server.Requests.Where(request => request.Method == "PUT").Select(request => request.Target).ToHashSet();
+        var written = server
+            .Requests.Where(request => request.Method == "PUT")
+            .Select(request => request.Target)
+            .ToHashSet();
         Assert.Equal(20, written.Count);
-        Assert.All(server.Requests.Where(request => request.Method == "GET" && request.Target != "/v1/status"),
-            request => Assert.Contains(request.Target, written));
+        Assert.All(
+            server.Requests.Where(request => request.Method == "GET" && request.Target != "/v1/status"),
+            request => Assert.Contains(request.Target, written)
+        );
         Assert.Empty(json.GetProperty("runs")[0].GetProperty("errors").EnumerateObject());
     }
 
@@ -49,19 +59,27 @@ public sealed class BenchCommandTests
     [InlineData(8)]
     public async Task Bench_Errors_AreCountedByStatusAndOutcome(int clients)
     {
-        using var server = new ScriptedServer((_, before) => (before % 4) switch
+        using var server = new ScriptedServer(
+            (_, before) =>
+                (before % 4) switch
+                {
+                    0 => Reply.Problem(503, "no-leader", "not-applied"),
+                    1 => Reply.Problem(504, "timed-out", "unknown"),
+                    2 => Reply.Close,
+                    _ => Reply.Json(200, Written),
+                }
+        )
         {
-            0 => Reply.Problem(503, "no-leader", "not-applied"),
-            1 => Reply.Problem(504, "timed-out", "unknown"),
-            2 => Reply.Close,
-            _ => Reply.Json(200, Written),
-        })
-        { Cluster = Led };
+            Cluster = Led,
+        };
 
         JsonElement json = await RunAsync(0, server, "put", "--clients", $"{clients}");
 
         JsonElement errors = json.GetProperty("runs")[0].GetProperty("errors");
-        Assert.Equal(["503 not-applied", "504 unknown", "connection closed"], errors.EnumerateObject().Select(error => error.Name));
+        Assert.Equal(
+            ["503 not-applied", "504 unknown", "connection closed"],
+            errors.EnumerateObject().Select(error => error.Name)
+        );
         Assert.All(errors.EnumerateObject(), error => Assert.True(error.Value.GetInt64() > 0));
     }
 
@@ -70,7 +88,12 @@ public sealed class BenchCommandTests
     [InlineData(8)]
     public async Task Bench_NothingSucceeds_ExitsWith4(int clients)
     {
-        using var server = new ScriptedServer(request => request.Target == "/v1/status" ? Reply.Json(200, "{}") : Reply.Empty(500)) { Cluster = Led };
+        using var server = new ScriptedServer(request =>
+            request.Target == "/v1/status" ? Reply.Json(200, "{}") : Reply.Empty(500)
+        )
+        {
+            Cluster = Led,
+        };
 
         JsonElement json = await RunAsync(4, server, "put", "--clients", $"{clients}");
 
@@ -80,49 +103,94 @@ public sealed class BenchCommandTests
     [Theory]
     [InlineData(2)]
     [InlineData(8)]
-    public Task Bench_NodeStops_UsesTheOther(int clients) => ShortRuns.RepeatAsync(async time =>
-    {
-        using var stays = new ScriptedServer(Reply.Json(200, Written)) { Cluster = Led };
-        ScriptedServer? goes = null;
-        goes = new ScriptedServer((_, before) =>
+    public Task Bench_NodeStops_UsesTheOther(int clients) =>
+        ShortRuns.RepeatAsync(async time =>
         {
-            if (before > 20)
+            using var stays = new ScriptedServer(Reply.Json(200, Written)) { Cluster = Led };
+            ScriptedServer? goes = null;
+            goes = new ScriptedServer(
+                (_, before) =>
+                {
+                    if (before > 20)
+                    {
+                        goes!.Dispose();
+                        return Reply.Close;
+                    }
+
+                    return Reply.Json(200, Written);
+                }
+            )
             {
-                goes!.Dispose();
-                return Reply.Close;
+                Cluster = Led,
+            };
+
+            using ScriptedServer owned = goes;
+
+            Shell.Ran ran = await Shell.RunAsync(
+                [goes.Endpoint, stays.Endpoint],
+                "bench",
+                "put",
+                "--clients",
+                $"{clients}",
+                "--duration",
+                ShortRuns.Text(time),
+                "--warmup",
+                "0s",
+                "-o",
+                "json"
+            );
+            if (goes.Requests.Count <= 21 || stays.Connections <= clients / 2)
+            {
+                // The clients have not moved yet. If they never do, the test fails.
+                return false;
             }
 
-            return Reply.Json(200, Written);
-        })
-        { Cluster = Led };
-
-        using ScriptedServer owned = goes;
-
-        Shell.Ran ran = await Shell.RunAsync(
-            [goes.Endpoint, stays.Endpoint], "bench", "put", "--clients", $"{clients}", "--duration", ShortRuns.Text(time), "--warmup", "0s", "-o", "json");
-        if (goes.Requests.Count <= 21 || stays.Connections <= clients / 2)
-        {
-            // The clients have not moved yet. If they never do, the test fails.
-            return false;
-        }
-
-        Assert.Equal(0, ran.Code);
-        return true;
-    });
+            Assert.Equal(0, ran.Code);
+            return true;
+        });
 
     [Theory]
     [InlineData(2)]
     [InlineData(6)]
     public async Task Bench_ValueLargerThanTheSocketsBuffers_ArrivesWhole(int keys)
     {
-        using var server = new ScriptedServer(request => request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)) { Cluster = Led };
+        using var server = new ScriptedServer(request =>
+            request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)
+        )
+        {
+            Cluster = Led,
+        };
 
         // On a busy machine no read may succeed within the time that is measured: the values were written before it.
-        await Shell.RunAsync(server,
-            ["bench", "get", "--clients", "1", "--keys", $"{keys}", "--value-size", "8000000", "--duration", "10ms", "--warmup", "0s"]);
+        await Shell.RunAsync(
+            server,
+            [
+                "bench",
+                "get",
+                "--clients",
+                "1",
+                "--keys",
+                $"{keys}",
+                "--value-size",
+                "8000000",
+                "--duration",
+                "10ms",
+                "--warmup",
+                "0s",
+            ]
+        );
 
-        Assert.All(server.Requests.Where(request => request.Method == "PUT"), request => Assert.Equal(8_000_000, request.Body.Length));
-        Assert.Equal(keys, server.Requests.Where(request => request.Method == "PUT").Select(request => request.Target).Distinct().Count());
+        Assert.All(server.Requests.Where(request => request.Method == "PUT"), request =>
+            Assert.Equal(8_000_000, request.Body.Length)
+        );
+        Assert.Equal(
+            keys,
+            server
+                .Requests.Where(request => request.Method == "PUT")
+                .Select(request => request.Target)
+                .Distinct()
+                .Count()
+        );
     }
 
     [Theory]
@@ -131,14 +199,23 @@ public sealed class BenchCommandTests
     [InlineData("stale", "raftstore", "GET", "/v1/kv/bench/000000000000000000?consistency=stale", 0)]
     [InlineData("put", "null", "PUT", "/", 256)]
     [InlineData("get", "null", "GET", "/", 0)]
-    public async Task Bench_Workload_SendsItsRequest(string workload, string target, string method, string path, int bodyBytes)
+    public async Task Bench_Workload_SendsItsRequest(
+        string workload,
+        string target,
+        string method,
+        string path,
+        int bodyBytes
+    )
     {
         using var server = new ScriptedServer(Reply.Json(200, Written)) { Cluster = Led };
 
         await RunAsync(0, server, workload, "--target", target, "--clients", "1", "--keys", "1", "--skip-preload");
 
         ScriptedRequest last = server.Requests[^1];
-        Assert.Equal((method, path, bodyBytes, server.Endpoint.Authority), (last.Method, last.Target, last.Body.Length, last.Headers["Host"]));
+        Assert.Equal(
+            (method, path, bodyBytes, server.Endpoint.Authority),
+            (last.Method, last.Target, last.Body.Length, last.Headers["Host"])
+        );
     }
 
     [Theory]
@@ -153,13 +230,21 @@ public sealed class BenchCommandTests
 
         JsonElement json = await RunAsync(4, server, "put", "--target", "null", "--clients", "1");
 
-        Assert.Contains(label, json.GetProperty("runs")[0].GetProperty("errors").EnumerateObject().Select(error => error.Name));
+        Assert.Contains(
+            label,
+            json.GetProperty("runs")[0].GetProperty("errors").EnumerateObject().Select(error => error.Name)
+        );
     }
 
     [Fact]
     public async Task Bench_Mixed_ReportsReadsAndWritesApart()
     {
-        using var server = new ScriptedServer(request => request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)) { Cluster = Led };
+        using var server = new ScriptedServer(request =>
+            request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)
+        )
+        {
+            Cluster = Led,
+        };
 
         JsonElement run = (await RunAsync(0, server, "mixed", "--keys", "5", "--clients", "1")).GetProperty("runs")[0];
 
@@ -199,7 +284,17 @@ public sealed class BenchCommandTests
     {
         using var server = new ScriptedServer(Reply.Empty(500)) { Cluster = Led };
 
-        Shell.Ran ran = await Shell.RunAsync(server, "bench", "get", "--keys", "3", "--clients", "1", "--timeout", "10s");
+        Shell.Ran ran = await Shell.RunAsync(
+            server,
+            "bench",
+            "get",
+            "--keys",
+            "3",
+            "--clients",
+            "1",
+            "--timeout",
+            "10s"
+        );
 
         ran.AssertReports(4, "could not be written");
     }
@@ -224,7 +319,8 @@ public sealed class BenchCommandTests
         ran.AssertExit(2, "");
     }
 
-    private static Task<JsonElement> RunAsync(int code, ScriptedServer server, params string[] args) => ShortRuns.BenchAsync(code, server.Endpoint, args);
+    private static Task<JsonElement> RunAsync(int code, ScriptedServer server, params string[] args) =>
+        ShortRuns.BenchAsync(code, server.Endpoint, args);
 
     /// <summary>The table of a run in which a request succeeded, with the CPU time of this process.</summary>
     private static async Task<string> TableAsync(bool isTerminal)
@@ -233,8 +329,27 @@ public sealed class BenchCommandTests
         Shell.Ran ran = null!;
         await ShortRuns.RepeatAsync(async time =>
         {
-            ran = await Shell.RunAsync(["bench", "put", "--target", "null", "--clients", "1", "--duration", ShortRuns.Text(time), "--warmup", "0s",
-                "--endpoints", server.Endpoint.ToString(), "--pids", $"{Environment.ProcessId}"], [], isTerminal, _ => null);
+            ran = await Shell.RunAsync(
+                [
+                    "bench",
+                    "put",
+                    "--target",
+                    "null",
+                    "--clients",
+                    "1",
+                    "--duration",
+                    ShortRuns.Text(time),
+                    "--warmup",
+                    "0s",
+                    "--endpoints",
+                    server.Endpoint.ToString(),
+                    "--pids",
+                    $"{Environment.ProcessId}",
+                ],
+                [],
+                isTerminal,
+                _ => null
+            );
             return !ran.Error.Contains("no request succeeded");
         });
         Assert.Equal(0, ran.Code);

@@ -14,7 +14,16 @@ public sealed class BenchEtcdTests
     {
         await using FakeEtcd etcd = await FakeEtcd.StartAsync();
 
-        JsonElement run = await RunAsync(0, etcd.Endpoint, etcd.Forget, "put", "--clients", $"{clients}", "--value-size", "33");
+        JsonElement run = await RunAsync(
+            0,
+            etcd.Endpoint,
+            etcd.Forget,
+            "put",
+            "--clients",
+            $"{clients}",
+            "--value-size",
+            "33"
+        );
 
         Assert.Empty(run.GetProperty("errors").EnumerateObject());
         Assert.InRange(run.Number("operations"), 1, etcd.Calls.Count);
@@ -33,7 +42,9 @@ public sealed class BenchEtcdTests
         JsonElement run = await RunAsync(0, etcd.Endpoint, workload, "--clients", "2", "--keys", "20");
 
         Assert.Empty(run.GetProperty("errors").EnumerateObject());
-        Assert.All(etcd.Calls.Where(call => call.Value is null), read => Assert.Equal(isSerializable, read.IsSerializable));
+        Assert.All(etcd.Calls.Where(call => call.Value is null), read =>
+            Assert.Equal(isSerializable, read.IsSerializable)
+        );
     }
 
     [Fact]
@@ -49,16 +60,21 @@ public sealed class BenchEtcdTests
     [Fact]
     public async Task Put_CallsFail_AreCountedByStatus()
     {
-        await using FakeEtcd etcd = await FakeEtcd.StartAsync(etcd => (etcd.Calls.Count % 3) switch
-        {
-            0 => StatusCode.ResourceExhausted,
-            1 => StatusCode.Unavailable,
-            _ => StatusCode.OK,
-        });
+        await using FakeEtcd etcd = await FakeEtcd.StartAsync(etcd =>
+            (etcd.Calls.Count % 3) switch
+            {
+                0 => StatusCode.ResourceExhausted,
+                1 => StatusCode.Unavailable,
+                _ => StatusCode.OK,
+            }
+        );
 
         JsonElement run = await RunAsync(0, etcd.Endpoint, "put", "--clients", "8");
 
-        Assert.Equal(["ResourceExhausted", "Unavailable"], run.GetProperty("errors").EnumerateObject().Select(error => error.Name));
+        Assert.Equal(
+            ["ResourceExhausted", "Unavailable"],
+            run.GetProperty("errors").EnumerateObject().Select(error => error.Name)
+        );
     }
 
     [Fact]
@@ -84,7 +100,18 @@ public sealed class BenchEtcdTests
             RefusesHttp2 = false,
         };
 
-        await Shell.RunAsync([goes.Endpoint, stays.Endpoint], interrupt.Token, "bench", "put", "--target", "etcd", "--clients", "2", "--duration", "30s");
+        await Shell.RunAsync(
+            [goes.Endpoint, stays.Endpoint],
+            interrupt.Token,
+            "bench",
+            "put",
+            "--target",
+            "etcd",
+            "--clients",
+            "2",
+            "--duration",
+            "30s"
+        );
 
         Assert.Equal(2, stays.Connections);
     }
@@ -103,7 +130,8 @@ public sealed class BenchEtcdTests
         Assert.True(run.GetProperty("writeLatencyMs").GetProperty("p50").GetDouble() > 0);
     }
 
-    private static Task<JsonElement> RunAsync(int code, Uri endpoint, params string[] args) => RunAsync(code, endpoint, reset: null, args);
+    private static Task<JsonElement> RunAsync(int code, Uri endpoint, params string[] args) =>
+        RunAsync(code, endpoint, reset: null, args);
 
     private static async Task<JsonElement> RunAsync(int code, Uri endpoint, Action? reset, params string[] args) =>
         Assert.Single((await ShortRuns.BenchAsync(code, endpoint, [.. args, "--target", "etcd"], reset)).Items("runs"));

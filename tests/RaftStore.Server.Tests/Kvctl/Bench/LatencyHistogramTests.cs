@@ -4,7 +4,8 @@ namespace RaftStore.Kvctl.Tests.Bench;
 
 public sealed class LatencyHistogramTests
 {
-    public static TheoryData<string> Shapes => ["uniform", "exponential", "two humps", "one value", "small", "every size"];
+    public static TheoryData<string> Shapes =>
+        ["uniform", "exponential", "two humps", "one value", "small", "every size"];
 
     [Theory]
     [MemberData(nameof(Shapes))]
@@ -73,17 +74,22 @@ public sealed class LatencyHistogramTests
         parts[0].Add(parts[1]);
 
         Assert.Equal((one.Count, one.Max), (parts[0].Count, parts[0].Max));
-        Assert.All(Enumerable.Range(0, 101), percent => Assert.Equal(one.Percentile(percent), parts[0].Percentile(percent)));
+        Assert.All(Enumerable.Range(0, 101), percent =>
+            Assert.Equal(one.Percentile(percent), parts[0].Percentile(percent))
+        );
     }
 
-    private static long Draw(string shape, Random random, int i) => shape switch
-    {
-        "uniform" => random.NextInt64(10_000_000),
-        "exponential" => (long)(-Math.Log(1 - random.NextDouble()) * 500_000),
-        "two humps" => random.Next(100) < 99 ? random.NextInt64(200_000, 300_000) : random.NextInt64(50_000_000, 90_000_000),
-        "one value" => 123_456_789,
-        "small" => random.NextInt64(300),
-        "every size" => 1L << (i % 42),
-        _ => throw new ArgumentException(shape),
-    };
+    private static long Draw(string shape, Random random, int i) =>
+        shape switch
+        {
+            "uniform" => random.NextInt64(10_000_000),
+            "exponential" => (long)(-Math.Log(1 - random.NextDouble()) * 500_000),
+            "two humps" => random.Next(100) < 99
+                ? random.NextInt64(200_000, 300_000)
+                : random.NextInt64(50_000_000, 90_000_000),
+            "one value" => 123_456_789,
+            "small" => random.NextInt64(300),
+            "every size" => 1L << (i % 42),
+            _ => throw new ArgumentException(shape),
+        };
 }

@@ -7,7 +7,8 @@ public sealed class RequestGeneratorTests
     [Fact]
     public void Next_SameSeed_GivesTheSameKeys()
     {
-        static string[] Draw(int seed) => [.. Keys(new RequestGenerator(Options() with { Seed = seed }, client: 3, sequence: null), 50)];
+        static string[] Draw(int seed) =>
+            [.. Keys(new RequestGenerator(Options() with { Seed = seed }, client: 3, sequence: null), 50)];
 
         Assert.Equal(Draw(1), Draw(1));
         Assert.NotEqual(Draw(1), Draw(2));
@@ -53,7 +54,15 @@ public sealed class RequestGeneratorTests
     [InlineData(100, 10_000, 10_000)]
     public void Next_Mixed_HasTheRequestedShareOfReads(int percent, int min, int max)
     {
-        var source = new RequestGenerator(Options() with { Workload = BenchWorkload.Mixed, ReadPercent = percent }, client: 0, sequence: null);
+        var source = new RequestGenerator(
+            Options() with
+            {
+                Workload = BenchWorkload.Mixed,
+                ReadPercent = percent,
+            },
+            client: 0,
+            sequence: null
+        );
 
         Assert.InRange(Enumerable.Range(0, 10_000).Count(_ => source.Next()!.Value.Value is null), min, max);
     }
@@ -62,21 +71,23 @@ public sealed class RequestGeneratorTests
     public void UnusedSequence_FirstNumber_Has18Digits() =>
         Assert.InRange(KeyNumberAllocator.Unused().Take()!.Value, 100_000_000_000_000_000, 999_999_999_999_999_999);
 
-    private static string[] Keys(RequestGenerator source, int count) => [.. Enumerable.Range(0, count).Select(_ => source.Next()!.Value.Key)];
+    private static string[] Keys(RequestGenerator source, int count) =>
+        [.. Enumerable.Range(0, count).Select(_ => source.Next()!.Value.Key)];
 
-    private static BenchOptions Options() => new()
-    {
-        Workload = BenchWorkload.Put,
-        Target = BenchTarget.RaftStore,
-        Endpoints = [],
-        Clients = [1],
-        Duration = TimeSpan.Zero,
-        Warmup = TimeSpan.Zero,
-        ValueBytes = 16,
-        Keys = 100,
-        ReadPercent = 50,
-        SkipsPreload = false,
-        Seed = 1,
-        Pids = [],
-    };
+    private static BenchOptions Options() =>
+        new()
+        {
+            Workload = BenchWorkload.Put,
+            Target = BenchTarget.RaftStore,
+            Endpoints = [],
+            Clients = [1],
+            Duration = TimeSpan.Zero,
+            Warmup = TimeSpan.Zero,
+            ValueBytes = 16,
+            Keys = 100,
+            ReadPercent = 50,
+            SkipsPreload = false,
+            Seed = 1,
+            Pids = [],
+        };
 }

@@ -7,7 +7,8 @@ namespace RaftStore.Kvctl.Tests.Chaos;
 
 public sealed class ChaosCommandTests : IDisposable
 {
-    private const string NoFaults = """{"to":[],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}""";
+    private const string NoFaults =
+        """{"to":[],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}""";
 
     private readonly ScriptedServer[] _nodes;
 
@@ -34,7 +35,8 @@ public sealed class ChaosCommandTests : IDisposable
     [InlineData("stall leader", "log of n2")]
     [InlineData("skew leader 2", "clock of n2")]
     [InlineData("heal leader", "n2: healed")]
-    public async Task EveryFault_TheWordLeader_NamesTheLeader(string line, string said) => Assert.Contains(said, (await RunAsync(line.Split(' '))).Text);
+    public async Task EveryFault_TheWordLeader_NamesTheLeader(string line, string said) =>
+        Assert.Contains(said, (await RunAsync(line.Split(' '))).Text);
 
     [Fact]
     public async Task Isolate_FollowersReportADeadLeader_ChangesNothing()
@@ -78,7 +80,10 @@ public sealed class ChaosCommandTests : IDisposable
     [Fact]
     public async Task Oneway_TwoNodes_CutsOneDirection()
     {
-        Assert.Equal((0, "messages from n1 to n2 are lost\n"), await RunAsync("oneway", "n1", "n2") is var ran ? (ran.Code, ran.Text) : default);
+        Assert.Equal(
+            (0, "messages from n1 to n2 are lost\n"),
+            await RunAsync("oneway", "n1", "n2") is var ran ? (ran.Code, ran.Text) : default
+        );
         Assert.Equal("""{"to":["n2"],"from":[],"drop":true,"delayMs":0}""", Asked(1));
         Assert.Equal("""{"to":[],"from":["n1"],"drop":true,"delayMs":0}""", Asked(2));
         Assert.Equal("", Asked(3));
@@ -87,12 +92,20 @@ public sealed class ChaosCommandTests : IDisposable
     [Fact]
     public async Task DelayStallAndSkew_AnyNode_AreSentToThatNode()
     {
-        Assert.Equal((0, "messages from n2 are delayed by 200 ms\n"), await RunAsync("delay", "200ms", "2") is var delay ? (delay.Code, delay.Text) : default);
+        Assert.Equal(
+            (0, "messages from n2 are delayed by 200 ms\n"),
+            await RunAsync("delay", "200ms", "2") is var delay ? (delay.Code, delay.Text) : default
+        );
         Assert.Equal("""{"to":["n1","n3"],"from":[],"drop":false,"delayMs":200}""", Asked(2));
-        Assert.Equal((0, "each write to the log of n1 waits 3000 ms\n"), await RunAsync("stall", "n1") is var stall ? (stall.Code, stall.Text) : default);
+        Assert.Equal(
+            (0, "each write to the log of n1 waits 3000 ms\n"),
+            await RunAsync("stall", "n1") is var stall ? (stall.Code, stall.Text) : default
+        );
         Assert.Equal("""{"stallLogMs":3000}""", Asked(1));
-        Assert.Equal((0, "the clock of n3 runs at 1.5 times normal speed\n"),
-            await RunAsync("skew", "n3", "1.5") is var skew ? (skew.Code, skew.Text) : default);
+        Assert.Equal(
+            (0, "the clock of n3 runs at 1.5 times normal speed\n"),
+            await RunAsync("skew", "n3", "1.5") is var skew ? (skew.Code, skew.Text) : default
+        );
         Assert.Equal("""{"tickFactor":1.5}""", Asked(3));
     }
 
@@ -144,14 +157,20 @@ public sealed class ChaosCommandTests : IDisposable
     public async Task Chaos_SingleNode_IsRefused(string said, params string[] words)
     {
         Uri? self = null;
-        using ScriptedServer alone = new(request => request.Target switch
-        {
-            "/v1/status" => Reply.Json(200,
-                """{"id":"1","name":"x1","phase":"running","role":"leader","term":4,"leader":"x1","commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}"""),
-            "/v1/cluster" => Reply.Json(200,
-                $$"""{"clusterId":"c","leader":"x1","term":4,"commitIndex":1,"members":[{"id":"1","name":"x1","role":"voter","client":"{{self!.GetLeftPart(UriPartial.Authority)}}"}]}"""),
-            _ => Reply.Problem(404, "not-found", null),
-        });
+        using ScriptedServer alone = new(request =>
+            request.Target switch
+            {
+                "/v1/status" => Reply.Json(
+                    200,
+                    """{"id":"1","name":"x1","phase":"running","role":"leader","term":4,"leader":"x1","commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}"""
+                ),
+                "/v1/cluster" => Reply.Json(
+                    200,
+                    $$"""{"clusterId":"c","leader":"x1","term":4,"commitIndex":1,"members":[{"id":"1","name":"x1","role":"voter","client":"{{self!.GetLeftPart(UriPartial.Authority)}}"}]}"""
+                ),
+                _ => Reply.Problem(404, "not-found", null),
+            }
+        );
         self = alone.Endpoint;
 
         Shell.Ran ran = await Shell.RunAsync([alone.Endpoint], ["chaos", .. words, "--timeout", "5s"]);
@@ -175,7 +194,11 @@ public sealed class ChaosCommandTests : IDisposable
     {
         Shell.Ran ran = await RunAsync("status", "-o", "json");
 
-        ran.AssertExit(0, """{"nodes":{"n1":"none","n2":"to n1 lost; from n3 40 ms late; log writes wait 9 ms; clock x 0.5","n3":"none"}}""" + "\n");
+        ran.AssertExit(
+            0,
+            """{"nodes":{"n1":"none","n2":"to n1 lost; from n3 40 ms late; log writes wait 9 ms; clock x 0.5","n3":"none"}}"""
+                + "\n"
+        );
     }
 
     [Theory]
@@ -200,14 +223,25 @@ public sealed class ChaosCommandTests : IDisposable
     public async Task Isolate_InjectionOff_GivesTheReasonOnce()
     {
         Uri? self = null;
-        using ScriptedServer off = new(request => request.Target switch
-        {
-            "/v1/status" => Reply.Json(200, """{"id":"1","name":"n1","phase":"running","role":"leader","term":4,"leader":"n1","version":"0.1.0"}"""),
-            "/v1/cluster" => Reply.Json(200, $$"""
-                {"clusterId":"c","leader":"n1","term":4,"members":[{"id":"1","name":"n1","client":"{{self}}"},{"id":"2","name":"n2","client":"{{self}}"}]}
-                """),
-            _ => Reply.Json(404, """{"title":"There is nothing at this path","detail":"Fault injection is off."}"""),
-        });
+        using ScriptedServer off = new(request =>
+            request.Target switch
+            {
+                "/v1/status" => Reply.Json(
+                    200,
+                    """{"id":"1","name":"n1","phase":"running","role":"leader","term":4,"leader":"n1","version":"0.1.0"}"""
+                ),
+                "/v1/cluster" => Reply.Json(
+                    200,
+                    $$"""
+                    {"clusterId":"c","leader":"n1","term":4,"members":[{"id":"1","name":"n1","client":"{{self}}"},{"id":"2","name":"n2","client":"{{self}}"}]}
+                    """
+                ),
+                _ => Reply.Json(
+                    404,
+                    """{"title":"There is nothing at this path","detail":"Fault injection is off."}"""
+                ),
+            }
+        );
         self = off.Endpoint;
 
         Shell.Ran ran = await Shell.RunAsync([off.Endpoint], "chaos", "isolate", "n1");
@@ -219,35 +253,52 @@ public sealed class ChaosCommandTests : IDisposable
     [Fact]
     public void Find_TwoMembersWithOneName_TellsThemApart()
     {
-        ChaosNodes nodes = ChaosNodes.Of([new ChaosNode("n2", "2", null), new ChaosNode("n1", "1", null), new ChaosNode("n1", "4", null)]);
+        ChaosNodes nodes = ChaosNodes.Of([
+            new ChaosNode("n2", "2", null),
+            new ChaosNode("n1", "1", null),
+            new ChaosNode("n1", "4", null),
+        ]);
 
-        Assert.Equal("there is no node 'n9'; there are n1 (id 1), n1 (id 4), n2", Assert.Throws<UsageException>(() => nodes.Find("n9")).Message);
+        Assert.Equal(
+            "there is no node 'n9'; there are n1 (id 1), n1 (id 4), n2",
+            Assert.Throws<UsageException>(() => nodes.Find("n9")).Message
+        );
         Assert.Equal("4", nodes.Find("4").Id);
     }
 
     private static int Deletes(ScriptedServer node) => node.Requests.Count(request => request.Method == "DELETE");
 
-    private Task<Shell.Ran> RunAsync(params string[] words)
-        => Shell.RunAsync([.. _nodes.Select(node => node.Endpoint)], ["chaos", .. words, "--timeout", "5s"]);
+    private Task<Shell.Ran> RunAsync(params string[] words) =>
+        Shell.RunAsync([.. _nodes.Select(node => node.Endpoint)], ["chaos", .. words, "--timeout", "5s"]);
 
     /// <summary>The last change that a node was asked for; empty if there was none.</summary>
-    private string Asked(int number) => _nodes[number - 1].Requests.LastOrDefault(request => request.Method == "POST") is { } request
-        ? Encoding.UTF8.GetString(request.Body) : "";
+    private string Asked(int number) =>
+        _nodes[number - 1].Requests.LastOrDefault(request => request.Method == "POST") is { } request
+            ? Encoding.UTF8.GetString(request.Body)
+            : "";
 
-    private ScriptedServer Node(int number) => new(request => request.Target switch
-    {
-        "/v1/status" => Reply.Json(200,
-            $$"""{"id":"{{number}}","name":"n{{number}}","phase":"running","role":"{{(number == 2 ? "leader" : "follower")}}","term":4,"leader":"n2","commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}"""),
-        "/v1/cluster" => Reply.Json(200,
-            $$"""{"clusterId":"c","leader":"n2","term":4,"commitIndex":1,"members":[{{string.Join(',', Enumerable.Range(1, 3).Select(Member))}}]}"""),
-        "/v1/faults" when number == 2 && request.Method == "GET"
-            => Reply.Json(200,
-            """{"to":[{"peer":"n1","drop":true,"delayMs":0}],"from":[{"peer":"n3","drop":false,"delayMs":40}],"stallLogMs":9,"tickFactor":0.5,"framesDropped":3,"framesDelayed":4}"""),
-        "/readyz/linearizable_read" => Reply.Empty(200, "RaftStore-Leader: n2"),
-        "/v1/faults" => Reply.Json(200, NoFaults),
-        _ => Reply.Problem(404, "not-found", null),
-    });
+    private ScriptedServer Node(int number) =>
+        new(request =>
+            request.Target switch
+            {
+                "/v1/status" => Reply.Json(
+                    200,
+                    $$"""{"id":"{{number}}","name":"n{{number}}","phase":"running","role":"{{(number == 2 ? "leader" : "follower")}}","term":4,"leader":"n2","commitIndex":1,"appliedIndex":1,"revision":1,"version":"0.1.0"}"""
+                ),
+                "/v1/cluster" => Reply.Json(
+                    200,
+                    $$"""{"clusterId":"c","leader":"n2","term":4,"commitIndex":1,"members":[{{string.Join(',', Enumerable.Range(1, 3).Select(Member))}}]}"""
+                ),
+                "/v1/faults" when number == 2 && request.Method == "GET" => Reply.Json(
+                    200,
+                    """{"to":[{"peer":"n1","drop":true,"delayMs":0}],"from":[{"peer":"n3","drop":false,"delayMs":40}],"stallLogMs":9,"tickFactor":0.5,"framesDropped":3,"framesDelayed":4}"""
+                ),
+                "/readyz/linearizable_read" => Reply.Empty(200, "RaftStore-Leader: n2"),
+                "/v1/faults" => Reply.Json(200, NoFaults),
+                _ => Reply.Problem(404, "not-found", null),
+            }
+        );
 
-    private string Member(int number)
-        => $$"""{"id":"{{number}}","name":"n{{number}}","role":"voter","zone":"z{{number % 2}}","client":"{{_nodes[number - 1].Endpoint}}"}""";
+    private string Member(int number) =>
+        $$"""{"id":"{{number}}","name":"n{{number}}","role":"voter","zone":"z{{number % 2}}","client":"{{_nodes[number - 1].Endpoint}}"}""";
 }

@@ -5,8 +5,20 @@ namespace RaftStore.Kvctl.Tests.Check;
 
 public sealed class CheckCommandTests : IDisposable
 {
-    /// <summary>A run that ends after a number of operations does as much on a busy machine as on an idle one.</summary>
-    private static readonly string[] ShortRun = ["--duration", "1h", "--clients", "4", "--max-operations", "100", "--request-timeout", "1m"];
+    /// <summary>
+    /// A run that ends after a number of operations does as much on a busy machine as on an idle one.
+    /// </summary>
+    private static readonly string[] ShortRun =
+    [
+        "--duration",
+        "1h",
+        "--clients",
+        "4",
+        "--max-operations",
+        "100",
+        "--request-timeout",
+        "1m",
+    ];
 
     private readonly string _report = Path.Combine(Path.GetTempPath(), $"raftstore-check-{Guid.NewGuid():n}.html");
 
@@ -39,27 +51,40 @@ public sealed class CheckCommandTests : IDisposable
 
     // Defect: it ran, was refused everything, and then waited for a minute.
     [Fact]
-    public Task Check_NoLeader_ExitsWith4BeforeSendingAnything() => ShortRuns.RepeatAsync(async time =>
-    {
-        int writes = 0;
-        using ScriptedServer server = new(request =>
+    public Task Check_NoLeader_ExitsWith4BeforeSendingAnything() =>
+        ShortRuns.RepeatAsync(async time =>
         {
-            writes += request.Method == "PUT" ? 1 : 0;
-            return Reply.Json(200, """{"clusterId":"c","leader":null,"members":[{"id":"1","name":"n1","client":"http://127.0.0.1:1"}]}""");
+            int writes = 0;
+            using ScriptedServer server = new(request =>
+            {
+                writes += request.Method == "PUT" ? 1 : 0;
+                return Reply.Json(
+                    200,
+                    """{"clusterId":"c","leader":null,"members":[{"id":"1","name":"n1","client":"http://127.0.0.1:1"}]}"""
+                );
+            });
+
+            Shell.Ran ran = await Shell.RunAsync(
+                server,
+                "check",
+                "--duration",
+                "1s",
+                "--timeout",
+                ShortRuns.Text(time * 5),
+                "--report",
+                _report
+            );
+            if (server.Requests.Count < 2 || ran.Error.Contains("in time"))
+            {
+                // If check never asks again while it waits for an election, the test fails.
+                return false;
+            }
+
+            Assert.Equal((4, 0), (ran.Code, writes));
+            Assert.Contains("there is no leader", ran.Error);
+            Assert.Contains("kvctl status", ran.Error);
+            return true;
         });
-
-        Shell.Ran ran = await Shell.RunAsync(server, "check", "--duration", "1s", "--timeout", ShortRuns.Text(time * 5), "--report", _report);
-        if (server.Requests.Count < 2 || ran.Error.Contains("in time"))
-        {
-            // If check never asks again while it waits for an election, the test fails.
-            return false;
-        }
-
-        Assert.Equal((4, 0), (ran.Code, writes));
-        Assert.Contains("there is no leader", ran.Error);
-        Assert.Contains("kvctl status", ran.Error);
-        return true;
-    });
 
     [Fact]
     public async Task Check_FaultInjectionOff_ExitsWith2BeforeSendingAnything()
@@ -76,7 +101,19 @@ public sealed class CheckCommandTests : IDisposable
     {
         using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync(
-            [store.Endpoint], "check", "--duration", "300ms", "--rate", "100", "--chaos", "kill", "--cluster-script", "/usr/bin/false", "--report", _report);
+            [store.Endpoint],
+            "check",
+            "--duration",
+            "300ms",
+            "--rate",
+            "100",
+            "--chaos",
+            "kill",
+            "--cluster-script",
+            "/usr/bin/false",
+            "--report",
+            _report
+        );
 
         Assert.Equal(4, ran.Code);
         Assert.Contains("none of the requested faults happened", ran.Text);
@@ -87,7 +124,19 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_MaxOperationsReached_EndsAndSaysSo()
     {
         using FaultyStore store = new(_ => false);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "200", "--report", _report)
+        Shell.Ran ran = await Shell
+            .RunAsync(
+                [store.Endpoint],
+                "check",
+                "--duration",
+                "1h",
+                "--clients",
+                "4",
+                "--max-operations",
+                "200",
+                "--report",
+                _report
+            )
             .WaitAsync(TimeSpan.FromMinutes(5));
 
         ran.AssertOk();
@@ -109,8 +158,24 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_CorrectStore_ExitsWith0AndDeletesItsKeys()
     {
         using FaultyStore store = new(_ => false);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--max-operations", "300", "--clients", "4", "--rate", "200",
-            "--seed", "3", "--report", _report, "-o", "json");
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint],
+            "check",
+            "--duration",
+            "1h",
+            "--max-operations",
+            "300",
+            "--clients",
+            "4",
+            "--rate",
+            "200",
+            "--seed",
+            "3",
+            "--report",
+            _report,
+            "-o",
+            "json"
+        );
 
         ran.AssertOk();
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
@@ -126,7 +191,18 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_WatchMissesWrites_ExitsWith6()
     {
         using FaultyStore store = new(_ => false) { WatchesMissChanges = true };
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "500", "--report", _report);
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint],
+            "check",
+            "--duration",
+            "1h",
+            "--clients",
+            "4",
+            "--max-operations",
+            "500",
+            "--report",
+            _report
+        );
 
         Assert.Equal(6, ran.Code);
         Assert.StartsWith("linearizable, but a watch missed a write", ran.Text);
@@ -137,7 +213,10 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_VoterWithoutAddress_LeavesStatesNotCompared()
     {
         using FaultyStore store = new(_ => false, """{"id":"2","name":"n2","role":"voter"}""");
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report, "-o", "json"]);
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint],
+            ["check", .. ShortRun, "--report", _report, "-o", "json"]
+        );
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
@@ -163,12 +242,23 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_LearnerWithAnotherState_ExitsWith6()
     {
-        using ScriptedServer learner = new(request => request.Target.StartsWith("/v1/status")
-            ? Reply.Json(200, """{"name":"n2","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"bb"}}""")
-            : request.Method == "GET" ? Reply.Json(404, "{}", "RaftStore-Revision: 0") : Reply.Problem(503, "no-leader", "not-applied"));
-        using FaultyStore store = new(_ => false,
-            $$"""{"id":"2","name":"n2","role":"learner","client":"{{learner.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report, "-o", "json"]);
+        using ScriptedServer learner = new(request =>
+            request.Target.StartsWith("/v1/status")
+                ? Reply.Json(
+                    200,
+                    """{"name":"n2","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"bb"}}"""
+                )
+            : request.Method == "GET" ? Reply.Json(404, "{}", "RaftStore-Revision: 0")
+            : Reply.Problem(503, "no-leader", "not-applied")
+        );
+        using FaultyStore store = new(
+            _ => false,
+            $$"""{"id":"2","name":"n2","role":"learner","client":"{{learner.Endpoint.GetLeftPart(UriPartial.Authority)}}"}"""
+        );
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint],
+            ["check", .. ShortRun, "--report", _report, "-o", "json"]
+        );
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         Assert.Equal("bb", JsonSerializer.Deserialize<JsonElement>(ran.Output).GetProperty("stateHash").Text("n2"));
@@ -177,11 +267,15 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_UnsafeMemberName_IsRefused()
     {
-        using ScriptedServer server = new(
-            _ => Reply.Json(200, """
+        using ScriptedServer server = new(_ =>
+            Reply.Json(
+                200,
+                """
                 {"clusterId":"c","leader":"n1","term":1,"commitIndex":1,
                 "members":[{"id":"1","name":"--help;","role":"voter","client":"http://127.0.0.1:1"}]}
-                """));
+                """
+            )
+        );
         Shell.Ran ran = await Shell.RunAsync([server.Endpoint], "check", "--report", _report);
 
         ran.AssertReports(2, "not a safe argument for a script");
@@ -192,8 +286,19 @@ public sealed class CheckCommandTests : IDisposable
     {
         using FaultyStore store = new(_ => false);
         using CancellationTokenSource interrupt = new();
-        Task<Shell.Ran> running = Shell.RunAsync([store.Endpoint], interrupt.Token, "check", "--duration", "10m", "--clients", "4", "--rate", "500",
-            "--report", _report);
+        Task<Shell.Ran> running = Shell.RunAsync(
+            [store.Endpoint],
+            interrupt.Token,
+            "check",
+            "--duration",
+            "10m",
+            "--clients",
+            "4",
+            "--rate",
+            "500",
+            "--report",
+            _report
+        );
         await Task.WhenAny(store.Written, running);
         await interrupt.CancelAsync();
         Shell.Ran ran = await running;
@@ -208,8 +313,15 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_InterruptedWhileWaitingForANode_StillReports()
     {
         using ScriptedServer deaf = new(Reply.Problem(503, "no-leader", "not-applied"));
-        using FaultyStore store = new(_ => false, $$"""{"id":"2","name":"n2","role":"voter","client":"{{deaf.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
-        Shell.Ran ran = await Shell.RunUntilAsync([store.Endpoint], "waiting for n2", ["check", .. ShortRun, "--report", _report]);
+        using FaultyStore store = new(
+            _ => false,
+            $$"""{"id":"2","name":"n2","role":"voter","client":"{{deaf.Endpoint.GetLeftPart(UriPartial.Authority)}}"}"""
+        );
+        Shell.Ran ran = await Shell.RunUntilAsync(
+            [store.Endpoint],
+            "waiting for n2",
+            ["check", .. ShortRun, "--report", _report]
+        );
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         Assert.Contains("check: waiting for n2 to serve reads", ran.Error);
@@ -225,8 +337,20 @@ public sealed class CheckCommandTests : IDisposable
         string script = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}.sh");
         await File.WriteAllTextAsync(script, "echo \"there is no cluster here ($1)\" >&2; exit 2");
         using FaultyStore store = new(_ => false);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "10m", "--rate", "100", "--chaos", "kill", "--cluster-script",
-            script, "--report", _report);
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint],
+            "check",
+            "--duration",
+            "10m",
+            "--rate",
+            "100",
+            "--chaos",
+            "kill",
+            "--cluster-script",
+            script,
+            "--report",
+            _report
+        );
         File.Delete(script);
 
         ran.AssertReports(2, "there is no cluster here (kill)");
@@ -237,7 +361,10 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_KeepKeys_LeavesThem()
     {
         using FaultyStore store = new(_ => false);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--keep-keys", "--report", _report]);
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint],
+            ["check", .. ShortRun, "--keep-keys", "--report", _report]
+        );
 
         ran.AssertOk();
         Assert.True(store.Keys > 0);
@@ -247,8 +374,20 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_StaleReads_ExitWith6AndShowTheViolation()
     {
         using FaultyStore store = new(read => read % 40 == 0);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--max-operations", "1000", "--clients", "4", "--seed", "3",
-            "--report", _report);
+        Shell.Ran ran = await Shell.RunAsync(
+            [store.Endpoint],
+            "check",
+            "--duration",
+            "1h",
+            "--max-operations",
+            "1000",
+            "--clients",
+            "4",
+            "--seed",
+            "3",
+            "--report",
+            _report
+        );
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         Assert.StartsWith("not linearizable", ran.Text);

@@ -15,13 +15,18 @@ public sealed class CheckReportTests
     {
         Assert.Equal((3 * Second, 9 * Second), Summary([Put("a", 1), Put("b", 3), Put("c", 9)], 10).LongestGap);
         Assert.Equal((0, 5 * Second), Summary([Put("a", 5), Put("b", 6)], 7).LongestGap);
-        Assert.Equal((1 * Second, 20 * Second), Summary([Put("a", 1), Put("b", 2) with { Outcome = OperationOutcome.Unknown }], 20).LongestGap);
+        Assert.Equal(
+            (1 * Second, 20 * Second),
+            Summary([Put("a", 1), Put("b", 2) with { Outcome = OperationOutcome.Unknown }], 20).LongestGap
+        );
     }
 
     [Fact]
     public void Charts_EarlyPause_KeepsItsLabelOffTheTitle()
     {
-        XElement svg = XElement.Parse(CheckCharts.Svg(Summary([.. Enumerable.Range(2, 58).Select(second => Put($"v{second}", second))], 60)));
+        XElement svg = XElement.Parse(
+            CheckCharts.Svg(Summary([.. Enumerable.Range(2, 58).Select(second => Put($"v{second}", second))], 60))
+        );
         XElement title = svg.Elements("text").Single(text => text.Value == "Operations per second");
         XElement label = svg.Elements("text").Single(text => text.Value.StartsWith("longest time"));
 
@@ -35,8 +40,20 @@ public sealed class CheckReportTests
     public void Page_HostileNames_AreEscaped()
     {
         CheckSummary summary = Summary(
-            [Put("a", 1), Put("b", 2) with { Outcome = OperationOutcome.Unknown },
-            Put("c", 3) with { Outcome = OperationOutcome.NotApplied, Changed = false }], 10);
+            [
+                Put("a", 1),
+                Put("b", 2) with
+                {
+                    Outcome = OperationOutcome.Unknown,
+                },
+                Put("c", 3) with
+                {
+                    Outcome = OperationOutcome.NotApplied,
+                    Changed = false,
+                },
+            ],
+            10
+        );
         string page = CheckReport.ToPage(summary);
 
         Assert.Contains("linearizable, and all nodes have the same state", page);
@@ -52,7 +69,10 @@ public sealed class CheckReportTests
     [Fact]
     public void Page_ElectionDuringTheRun_ShowsWhoLed()
     {
-        CheckSummary summary = Summary([Put("a", 1)], 10) with { Leaders = [new("n<1>", 4, 0), new("n2", 6, 5 * Second)] };
+        CheckSummary summary = Summary([Put("a", 1)], 10) with
+        {
+            Leaders = [new("n<1>", 4, 0), new("n2", 6, 5 * Second)],
+        };
         string page = CheckReport.ToPage(summary);
 
         XElement.Parse(CheckCharts.Svg(summary));
@@ -88,7 +108,9 @@ public sealed class CheckReportTests
     [InlineData(7_200)]
     public void Charts_OfAnyDuration_AreWellFormedAndBounded(int seconds)
     {
-        string svg = CheckCharts.Svg(Summary([.. Enumerable.Range(0, seconds * 2).Select(i => Put($"v{i}", i / 2))], seconds));
+        string svg = CheckCharts.Svg(
+            Summary([.. Enumerable.Range(0, seconds * 2).Select(i => Put($"v{i}", i / 2))], seconds)
+        );
         XElement.Parse(svg);
         Assert.InRange(svg.Length, 500, 120_000);
     }
@@ -97,14 +119,28 @@ public sealed class CheckReportTests
     public void States_DifferentOrUnknown_AreNoSuccess()
     {
         CheckSummary good = Summary([Put("a", 1)], 2);
-        CheckSummary differ = good with { States = new StateComparison(false, 7, new Dictionary<string, string> { ["n1"] = "aa", ["n2"] = "bb" }, null) };
+        CheckSummary differ = good with
+        {
+            States = new StateComparison(
+                false,
+                7,
+                new Dictionary<string, string> { ["n1"] = "aa", ["n2"] = "bb" },
+                null
+            ),
+        };
         Assert.Equal(("states-differ", false), (differ.Verdict, differ.IsSuccess));
         Assert.Contains("the nodes have different states", CheckReport.ToText(differ));
         Assert.Contains("<code>bb</code>", CheckReport.ToPage(differ));
-        CheckSummary unknown = good with { States = new StateComparison(null, 0, new Dictionary<string, string>(), "n2 does not respond") };
+        CheckSummary unknown = good with
+        {
+            States = new StateComparison(null, 0, new Dictionary<string, string>(), "n2 does not respond"),
+        };
         Assert.Equal(("states-unknown", false), (unknown.Verdict, unknown.IsSuccess));
         Assert.Contains("n2 does not respond", CheckReport.ToText(unknown));
-        CheckSummary undecided = good with { Result = good.Result with { Verdict = Verdict.GaveUp, KeysGivenUp = ["k"] } };
+        CheckSummary undecided = good with
+        {
+            Result = good.Result with { Verdict = Verdict.GaveUp, KeysGivenUp = ["k"] },
+        };
         Assert.Equal(("undecided", false), (undecided.Verdict, undecided.IsSuccess));
         Assert.Contains("took too long for k", CheckReport.ToPage(undecided));
     }
@@ -123,7 +159,10 @@ public sealed class CheckReportTests
         CheckSummary calm = Summary([Put("a", 1)], 2) with { Faults = [] };
 
         Assert.Equal(("linearizable", true), (calm.Verdict, calm.IsSuccess));
-        Assert.StartsWith("linearizable, and all nodes have the same state; but none of the requested faults happened\n", CheckReport.ToText(calm));
+        Assert.StartsWith(
+            "linearizable, and all nodes have the same state; but none of the requested faults happened\n",
+            CheckReport.ToText(calm)
+        );
         Assert.Contains("same state; but none of the requested faults happened</span></h1>", CheckReport.ToPage(calm));
         Assert.Contains("None of the requested faults happened: pause.", CheckReport.ToJson(calm));
         CheckSummary unasked = calm with { Options = calm.Options with { Faults = [] } };
@@ -133,48 +172,58 @@ public sealed class CheckReportTests
     [Fact]
     public void Json_Violation_HasItsOperations()
     {
-        Operation stale = Put("x", 6) with { Kind = OperationKind.Get, Value = "a", InvokedAt = 6 * Second, Changed = false };
-        JsonElement json = JsonSerializer.Deserialize<JsonElement>(CheckReport.ToJson(Summary([Put("a", 1), Put("b", 3), stale], 10)));
+        Operation stale = Put("x", 6) with
+        {
+            Kind = OperationKind.Get,
+            Value = "a",
+            InvokedAt = 6 * Second,
+            Changed = false,
+        };
+        JsonElement json = JsonSerializer.Deserialize<JsonElement>(
+            CheckReport.ToJson(Summary([Put("a", 1), Put("b", 3), stale], 10))
+        );
         Assert.Equal("not-linearizable", json.Text("verdict"));
         Assert.Contains("found 'a'", json.GetProperty("violations")[0].Text("text"));
         Assert.Equal(3, json.GetProperty("operations").GetInt32());
     }
 
-    private static Operation Put(string value, int second) => new()
-    {
-        Client = 1,
-        Kind = OperationKind.Put,
-        Key = "k",
-        Value = value,
-        InvokedAt = (second * Second) - 1000,
-        CompletedAt = second * Second,
-        Outcome = OperationOutcome.Ok,
-        Changed = true,
-    };
-
-    private static CheckSummary Summary(Operation[] history, int seconds) => new CheckSummary
-    {
-        Options = new CheckRunOptions
+    private static Operation Put(string value, int second) =>
+        new()
         {
-            Duration = TimeSpan.FromSeconds(seconds),
-            Faults = [FaultKind.Pause],
-            Seed = 1,
-            Clients = 1,
-            Keys = 1,
-            Rate = 0,
-            RequestTimeout = TimeSpan.FromSeconds(2),
-            ReportPath = "r.html",
-            Prefix = "check/x/",
-            CommandLine = "kvctl check --report <x>"
-        },
-        Nodes = [new CheckTargetNode("<n1>", new Uri("http://127.0.0.1:1"))],
-        Version = "0",
-        StartedUtc = DateTime.UnixEpoch,
-        DurationUs = seconds * Second,
-        History = history,
-        Faults = [new FaultInterval(FaultKind.Pause, "<n1>", 2 * Second, 4 * Second)],
-        Result = LinearizabilityChecker.Check(history),
-        States = new StateComparison(true, 7, new Dictionary<string, string> { ["<n1>"] = "aa" }, null),
-        Problems = [],
-    }.WithGap();
+            Client = 1,
+            Kind = OperationKind.Put,
+            Key = "k",
+            Value = value,
+            InvokedAt = (second * Second) - 1000,
+            CompletedAt = second * Second,
+            Outcome = OperationOutcome.Ok,
+            Changed = true,
+        };
+
+    private static CheckSummary Summary(Operation[] history, int seconds) =>
+        new CheckSummary
+        {
+            Options = new CheckRunOptions
+            {
+                Duration = TimeSpan.FromSeconds(seconds),
+                Faults = [FaultKind.Pause],
+                Seed = 1,
+                Clients = 1,
+                Keys = 1,
+                Rate = 0,
+                RequestTimeout = TimeSpan.FromSeconds(2),
+                ReportPath = "r.html",
+                Prefix = "check/x/",
+                CommandLine = "kvctl check --report <x>",
+            },
+            Nodes = [new CheckTargetNode("<n1>", new Uri("http://127.0.0.1:1"))],
+            Version = "0",
+            StartedUtc = DateTime.UnixEpoch,
+            DurationUs = seconds * Second,
+            History = history,
+            Faults = [new FaultInterval(FaultKind.Pause, "<n1>", 2 * Second, 4 * Second)],
+            Result = LinearizabilityChecker.Check(history),
+            States = new StateComparison(true, 7, new Dictionary<string, string> { ["<n1>"] = "aa" }, null),
+            Problems = [],
+        }.WithGap();
 }

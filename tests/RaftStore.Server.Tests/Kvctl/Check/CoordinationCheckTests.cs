@@ -5,7 +5,12 @@ namespace RaftStore.Kvctl.Tests.Check;
 
 public sealed class CoordinationCheckTests : IDisposable
 {
-    private static readonly string[] Violations = ["lease 1 had only some of its keys", "session 2 did not apply each write once", "lock token 9 came back"];
+    private static readonly string[] Violations =
+    [
+        "lease 1 had only some of its keys",
+        "session 2 did not apply each write once",
+        "lock token 9 came back",
+    ];
 
     private readonly string _report = Path.Combine(Path.GetTempPath(), $"raftstore-check-{Guid.NewGuid():n}.html");
     private readonly TaskCompletionSource _allLiesTold = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -23,8 +28,10 @@ public sealed class CoordinationCheckTests : IDisposable
 
         foreach (string report in new[] { ran.Text, await File.ReadAllTextAsync(_report) })
         {
-            Assert.All([.. Violations, "a lease, a session, a lock or a quota broke a rule", "lock grants"],
-                (string words) => Assert.Contains(words, report));
+            Assert.All(
+                [.. Violations, "a lease, a session, a lock or a quota broke a rule", "lock grants"],
+                (string words) => Assert.Contains(words, report)
+            );
         }
 
         Assert.Equal(["1", "2", "3"], _revoked.Order(StringComparer.Ordinal));
@@ -45,8 +52,26 @@ public sealed class CoordinationCheckTests : IDisposable
     {
         using FaultyStore store = new(_ => false) { Intercept = Respond };
         using CancellationTokenSource interrupt = new();
-        Task<Shell.Ran> running = Shell.RunAsync([store.Endpoint], interrupt.Token,
-            ["check", "--duration", "2m", "--request-timeout", "2m", "--clients", "1", "--rate", "500", "--seed", "1", "--report", _report, .. arguments]);
+        Task<Shell.Ran> running = Shell.RunAsync(
+            [store.Endpoint],
+            interrupt.Token,
+            [
+                "check",
+                "--duration",
+                "2m",
+                "--request-timeout",
+                "2m",
+                "--clients",
+                "1",
+                "--rate",
+                "500",
+                "--seed",
+                "1",
+                "--report",
+                _report,
+                .. arguments,
+            ]
+        );
         await Task.WhenAny(Task.WhenAll(_allLiesTold.Task, store.Written), running);
         await interrupt.CancelAsync();
         Shell.Ran ran = await running;
@@ -76,7 +101,9 @@ public sealed class CoordinationCheckTests : IDisposable
             case ("PUT", [.., "session", _, _]):
                 return Lie("""{"revision":5,"version":2}""");
             case ("PUT", _) when request.Headers.ContainsKey("RaftStore-Fence"):
-                return ++_fencedWrites == 1 ? Reply.Problem(412, "fence-failed", "not-applied") : Lie("""{"revision":10,"prev":null}""");
+                return ++_fencedWrites == 1
+                    ? Reply.Problem(412, "fence-failed", "not-applied")
+                    : Lie("""{"revision":10,"prev":null}""");
             default:
                 return null;
         }

@@ -8,7 +8,8 @@ namespace RaftStore.Kvctl.Tests.Check;
 
 public sealed class FaultDriverTests : IDisposable
 {
-    private const string NoFaults = """{"to":[],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}""";
+    private const string NoFaults =
+        """{"to":[],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}""";
 
     private readonly string _script = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}");
 
@@ -23,9 +24,12 @@ public sealed class FaultDriverTests : IDisposable
     {
         int changes = 0;
         using CancellationTokenSource stop = new();
-        using ScriptedServer refusing = new(request => request.Method == "POST" && Interlocked.Increment(ref changes) == 2
-            ? StopAnd(stop, Reply.Problem(404, "not-found", null)) : request.Method == "POST"
-            ? Reply.Problem(404, "not-found", null) : Reply.Json(200, NoFaults));
+        using ScriptedServer refusing = new(request =>
+            request.Method == "POST" && Interlocked.Increment(ref changes) == 2
+                ? StopAnd(stop, Reply.Problem(404, "not-found", null))
+            : request.Method == "POST" ? Reply.Problem(404, "not-found", null)
+            : Reply.Json(200, NoFaults)
+        );
         using FaultDriver driver = await RunAsync(FaultKind.Stall, [refusing.Endpoint], stop);
 
         Assert.Empty(driver.Spans);
@@ -37,8 +41,12 @@ public sealed class FaultDriverTests : IDisposable
     public async Task Run_PartitionAcceptedByOneNode_NamesIt()
     {
         using CancellationTokenSource stop = new();
-        using ScriptedServer well = new(request => request.Method == "POST" ? StopAnd(stop, Reply.Json(200, NoFaults)) : Reply.Json(200, NoFaults));
-        using ScriptedServer refusing = new(request => request.Method == "POST" ? Reply.Problem(404, "not-found", null) : Reply.Json(200, NoFaults));
+        using ScriptedServer well = new(request =>
+            request.Method == "POST" ? StopAnd(stop, Reply.Json(200, NoFaults)) : Reply.Json(200, NoFaults)
+        );
+        using ScriptedServer refusing = new(request =>
+            request.Method == "POST" ? Reply.Problem(404, "not-found", null) : Reply.Json(200, NoFaults)
+        );
         using FaultDriver driver = await RunAsync(FaultKind.Partition, [well.Endpoint, refusing.Endpoint], stop);
 
         Assert.EndsWith(" (only at n1)", Assert.Single(driver.Spans).What);
@@ -49,10 +57,16 @@ public sealed class FaultDriverTests : IDisposable
     public async Task Run_Zone_CutsOffAllOfItsNodes()
     {
         using CancellationTokenSource stop = new();
-        using ScriptedServer node = new(request => request.Method == "POST" ? StopAnd(stop, Reply.Json(200, NoFaults)) : Reply.Json(200, NoFaults));
+        using ScriptedServer node = new(request =>
+            request.Method == "POST" ? StopAnd(stop, Reply.Json(200, NoFaults)) : Reply.Json(200, NoFaults)
+        );
         using ScriptedServer second = new(Reply.Json(200, NoFaults));
         using ScriptedServer third = new(Reply.Json(200, NoFaults));
-        using FaultDriver driver = await RunAsync(FaultKind.Zone, [node.Endpoint, second.Endpoint, third.Endpoint], stop);
+        using FaultDriver driver = await RunAsync(
+            FaultKind.Zone,
+            [node.Endpoint, second.Endpoint, third.Endpoint],
+            stop
+        );
 
         Assert.Equal("z0 (n1, n3)", Assert.Single(driver.Spans).What);
         Assert.Contains("\"to\":[\"n2\"]", Encoding.UTF8.GetString(third.Requests[0].Body));
@@ -61,9 +75,17 @@ public sealed class FaultDriverTests : IDisposable
     [Fact]
     public async Task Run_ScriptFailsLater_CountsOnlyRealFaults()
     {
-        await File.WriteAllTextAsync(_script, """[[ $1 == resume ]] && exit 0; [[ -e $0.done ]] && { echo "out of order" >&2; exit 1; }; touch "$0.done" """);
+        await File.WriteAllTextAsync(
+            _script,
+            """[[ $1 == resume ]] && exit 0; [[ -e $0.done ]] && { echo "out of order" >&2; exit 1; }; touch "$0.done" """
+        );
         using CancellationTokenSource stop = new();
-        using FaultDriver driver = await RunAsync(FaultKind.Pause, [ScriptedServer.RefusingEndpoint()], stop, new InterruptingWriter("out of order", stop));
+        using FaultDriver driver = await RunAsync(
+            FaultKind.Pause,
+            [ScriptedServer.RefusingEndpoint()],
+            stop,
+            new InterruptingWriter("out of order", stop)
+        );
 
         Assert.Null(driver.Refusal);
         Assert.Single(driver.Spans);
@@ -91,7 +113,12 @@ public sealed class FaultDriverTests : IDisposable
     }
 
     /// <summary>Runs until it is stopped or gives up.</summary>
-    private async Task<FaultDriver> RunAsync(FaultKind kind, Uri[] endpoints, CancellationTokenSource stop, TextWriter? log = null)
+    private async Task<FaultDriver> RunAsync(
+        FaultKind kind,
+        Uri[] endpoints,
+        CancellationTokenSource stop,
+        TextWriter? log = null
+    )
     {
         var clock = Stopwatch.StartNew();
         var options = new CheckRunOptions
@@ -106,12 +133,28 @@ public sealed class FaultDriverTests : IDisposable
             ReportPath = "r.html",
             Prefix = "check/x/",
             CommandLine = "kvctl check",
-            ScriptPath = _script
+            ScriptPath = _script,
         };
-        NodeConnection[] nodes = [.. endpoints.Select(
-            (endpoint, i) => new NodeConnection(new CheckTargetNode($"n{i + 1}", endpoint, Zone: $"z{i % 2}"), clock, options.RequestTimeout))];
+        NodeConnection[] nodes =
+        [
+            .. endpoints.Select(
+                (endpoint, i) =>
+                    new NodeConnection(
+                        new CheckTargetNode($"n{i + 1}", endpoint, Zone: $"z{i % 2}"),
+                        clock,
+                        options.RequestTimeout
+                    )
+            ),
+        ];
         using RaftStoreClient client = new(
-            new RaftStoreClientOptions { Endpoints = endpoints, DiscoverMembers = false, UnreachableRounds = 4, Timeout = Eventually.Deadline });
+            new RaftStoreClientOptions
+            {
+                Endpoints = endpoints,
+                DiscoverMembers = false,
+                UnreachableRounds = 4,
+                Timeout = Eventually.Deadline,
+            }
+        );
         FaultDriver driver = new(options, nodes, client, clock, log ?? TextWriter.Null) { Timers = new FastClock() };
         await driver.RunAsync(stop.Token).WaitAsync(TimeSpan.FromMinutes(3));
         Array.ForEach(nodes, node => node.Dispose());

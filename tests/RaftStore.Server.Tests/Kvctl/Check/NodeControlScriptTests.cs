@@ -15,7 +15,10 @@ public sealed class NodeControlScriptTests : IDisposable
     [Fact]
     public async Task Run_ExecutableFile_UsesItsInterpreter()
     {
-        await WriteAsync("#!/usr/bin/awk -f\nBEGIN { print \"awk \" ARGV[1] \" \" ARGV[2] > \"/dev/stderr\"; exit 3 }\n", Executable);
+        await WriteAsync(
+            "#!/usr/bin/awk -f\nBEGIN { print \"awk \" ARGV[1] \" \" ARGV[2] > \"/dev/stderr\"; exit 3 }\n",
+            Executable
+        );
 
         Assert.Equal($"{_path} kill n1: awk kill n1", (await NodeControlScript.RunAsync(_path, "kill", Node)).Error);
     }
@@ -23,7 +26,10 @@ public sealed class NodeControlScriptTests : IDisposable
     [Fact]
     public async Task Run_PlainFile_UsesBash()
     {
-        await WriteAsync("#!/usr/bin/awk -f\n[[ $1 == kill && -n $BASH_VERSION ]] || exit 1\n", UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        await WriteAsync(
+            "#!/usr/bin/awk -f\n[[ $1 == kill && -n $BASH_VERSION ]] || exit 1\n",
+            UnixFileMode.UserRead | UnixFileMode.UserWrite
+        );
 
         Assert.Null((await NodeControlScript.RunAsync(_path, "kill", Node)).Error);
     }

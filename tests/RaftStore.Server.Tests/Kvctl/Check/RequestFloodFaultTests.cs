@@ -19,9 +19,9 @@ public sealed class RequestFloodFaultTests
         using ScriptedServer server = new(request =>
         {
             stop.Cancel();
-            return request.Method == "GET"
-                ? Reply.Lines(exists ? [item] : [])
-                : isRefused ? Reply.Problem(429, "rate-limited", "not-applied") : Reply.Json(200, "{}");
+            return request.Method == "GET" ? Reply.Lines(exists ? [item] : [])
+                : isRefused ? Reply.Problem(429, "rate-limited", "not-applied")
+                : Reply.Json(200, "{}");
         });
         CheckRunOptions options = new()
         {
@@ -37,7 +37,9 @@ public sealed class RequestFloodFaultTests
             CommandLine = "kvctl check",
         };
         RequestFloodFault flood = new(options, Stopwatch.StartNew()) { WritersPerNode = 1, ReadersPerNode = 0 };
-        using RaftStoreClient client = new(new RaftStoreClientOptions { Endpoints = [server.Endpoint], DiscoverMembers = false });
+        using RaftStoreClient client = new(
+            new RaftStoreClientOptions { Endpoints = [server.Endpoint], DiscoverMembers = false }
+        );
 
         await flood.RunAsync(new CheckTargetNode("n1", server.Endpoint), stop.Token);
         CoordinationResult result = await flood.EvaluateAsync(client, new CoordinationResult([], [], []));

@@ -50,9 +50,15 @@ public sealed class ContextCommandTests : IDisposable
         await RunAsync("context", "add", "prod", "--endpoints", ScriptedServer.RefusingEndpoint().Authority);
 
         Assert.Equal(0, (await RunAsync("get", "k", "--endpoints", server.Endpoint.Authority)).Code);
-        string? Environment(string name) => name == "HOME" ? _home : name == "KVCTL_ENDPOINTS" ? server.Endpoint.Authority : null;
+        string? Environment(string name) =>
+            name == "HOME" ? _home
+            : name == "KVCTL_ENDPOINTS" ? server.Endpoint.Authority
+            : null;
         Assert.Equal(0, (await Shell.RunAsync(["get", "k"], [], false, Environment)).Code);
-        Assert.Contains("KVCTL_ENDPOINTS is set", (await Shell.RunAsync(["context", "use", "prod"], [], false, Environment)).Error);
+        Assert.Contains(
+            "KVCTL_ENDPOINTS is set",
+            (await Shell.RunAsync(["context", "use", "prod"], [], false, Environment)).Error
+        );
     }
 
     // Defect: a link into a directory of dotfiles was replaced by a file.
@@ -85,7 +91,10 @@ public sealed class ContextCommandTests : IDisposable
     {
         await RunAsync("context", "add", "prod", "--endpoints", ScriptedServer.RefusingEndpoint().Authority);
 
-        Assert.True(OperatingSystem.IsWindows() || System.IO.File.GetUnixFileMode(File) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+        Assert.True(
+            OperatingSystem.IsWindows()
+                || System.IO.File.GetUnixFileMode(File) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)
+        );
         Assert.Equal([File], Directory.GetFiles(Path.GetDirectoryName(File)!));
     }
 
@@ -93,7 +102,10 @@ public sealed class ContextCommandTests : IDisposable
     public async Task File_FieldsOfANewerVersion_AreKept()
     {
         Directory.CreateDirectory(Path.GetDirectoryName(File)!);
-        await System.IO.File.WriteAllTextAsync(File, """{"contexts":{"prod":{"endpoints":"http://127.0.0.1:1","certificate":"/x.pem"}}}""");
+        await System.IO.File.WriteAllTextAsync(
+            File,
+            """{"contexts":{"prod":{"endpoints":"http://127.0.0.1:1","certificate":"/x.pem"}}}"""
+        );
 
         await RunAsync("context", "use", "prod");
 
@@ -115,16 +127,31 @@ public sealed class ContextCommandTests : IDisposable
     [Fact]
     public async Task Add_DirectoryCannotBeCreated_SaysWhatToSet()
     {
-        Shell.Ran ran = await Shell.RunAsync(["context", "add", "prod", "--endpoints", "127.0.0.1:1"], [], isTerminal: false,
-            name => name == "XDG_CONFIG_HOME" ? "/proc/nope" : null);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["context", "add", "prod", "--endpoints", "127.0.0.1:1"],
+            [],
+            isTerminal: false,
+            name => name == "XDG_CONFIG_HOME" ? "/proc/nope" : null
+        );
 
         ran.AssertReports(2, "there is no directory /proc/nope/kvctl; set XDG_CONFIG_HOME");
     }
 
-    private static ScriptedServer Cluster() => new(request => request.Target == "/v1/status"
-        ? Reply.Json(200, $$"""{"id":"1","name":"n1","clusterId":"{{Id}}","role":"leader","term":1,"leader":"n1"}""")
-        : request.Target == "/v1/cluster" ? Reply.Json(200, $$"""{"clusterId":"{{Id}}","leader":"n1","members":[{"id":"1","name":"n1","healthy":true}]}""")
-        : Reply.Value("v", 5));
+    private static ScriptedServer Cluster() =>
+        new(request =>
+            request.Target == "/v1/status"
+                ? Reply.Json(
+                    200,
+                    $$"""{"id":"1","name":"n1","clusterId":"{{Id}}","role":"leader","term":1,"leader":"n1"}"""
+                )
+            : request.Target == "/v1/cluster"
+                ? Reply.Json(
+                    200,
+                    $$"""{"clusterId":"{{Id}}","leader":"n1","members":[{"id":"1","name":"n1","healthy":true}]}"""
+                )
+            : Reply.Value("v", 5)
+        );
 
-    private Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(args, [], isTerminal: false, name => name == "HOME" ? _home : null);
+    private Task<Shell.Ran> RunAsync(params string[] args) =>
+        Shell.RunAsync(args, [], isTerminal: false, name => name == "HOME" ? _home : null);
 }

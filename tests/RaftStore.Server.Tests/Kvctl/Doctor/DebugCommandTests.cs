@@ -18,8 +18,17 @@ public sealed class DebugCommandTests : IDisposable
     {
         _cluster.UnknownFields = ",\"hottestKey\":\"PLANTED\"";
         _cluster.QuotaPrefix = "PLANTED";
-        _cluster.Backups = _ => FakeCluster.BackupsOf(TimeSpan.Zero, ",\"lastError\":\"PUT /b?X-Amz-Signature=PLANTED\"", "s3://id:PLANTED@bucket");
-        _cluster.Second = status => status with { Problems = [new("backups", "warning", "Backups fail: cannot list s3://id:PLANTED@bucket.", "Mend it.")] };
+        _cluster.Backups = _ =>
+            FakeCluster.BackupsOf(
+                TimeSpan.Zero,
+                ",\"lastError\":\"PUT /b?X-Amz-Signature=PLANTED\"",
+                "s3://id:PLANTED@bucket"
+            );
+        _cluster.Second = status =>
+            status with
+            {
+                Problems = [new("backups", "warning", "Backups fail: cannot list s3://id:PLANTED@bucket.", "Mend it.")],
+            };
 
         Shell.Ran ran = await _cluster.RunAsync("debug", "bundle", _path);
 
@@ -38,8 +47,9 @@ public sealed class DebugCommandTests : IDisposable
         Shell.Ran ran = await _cluster.RunAsync("debug", "bundle", _path);
 
         string manifest = Tarball.ReadTexts(_path)["raftstore-debug/manifest.json"];
-        Assert.All(["n3: no response", "members/1-n1/settings.json: permission denied"],
-            part => Assert.All([manifest, ran.Error], text => Assert.Contains(part, text)));
+        Assert.All(["n3: no response", "members/1-n1/settings.json: permission denied"], part =>
+            Assert.All([manifest, ran.Error], text => Assert.Contains(part, text))
+        );
     }
 
     [Fact]

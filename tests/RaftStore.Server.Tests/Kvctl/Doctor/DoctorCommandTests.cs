@@ -14,38 +14,93 @@ public sealed class DoctorCommandTests : IDisposable
     private static readonly Dictionary<string, Action<FakeCluster>> Problems = new()
     {
         ["warning members: n3 does not respond"] = cluster => cluster.Stop(3),
-        ["error members: n2 is running, but has no contact"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Healthy = false } : one,
+        ["error members: n2 is running, but has no contact"] = cluster =>
+            cluster.Listed = one => one.Id == "2" ? one with { Healthy = false } : one,
         ["error files: n2: It fails."] = Second(Failing("files", HealthImpacts.OutOfService)),
         ["error quota: n1, n2, n3: It fails."] = cluster => cluster.Every = Failing("quota", HealthImpacts.Degraded),
         ["warning certificates: n2: It fails."] = Second(Failing("certificates", HealthImpacts.Warning)),
         ["warning memory: n2: It fails."] = SecondAsReplica(Failing("memory", HealthImpacts.Degraded)),
         ["warning members: n2 is 49999 entries behind"] = Second(status => status with { AppliedIndex = 1 }),
-        ["error members: n2 responds to the leader's heartbeats"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Stalled = true } : one,
-        ["warning members: The link between n2 and n3 is cut"] = Second(status => status with { DisconnectedPeers = ["n3"] }),
-        ["error members: Two processes ran as n3: at a:1, and at b:1"] = Second(status => status with { DuplicatePeers = [new("n3", "a:1", "b:1")] }),
-        ["warning members: n2 does not respond: a different node is at"] = Second(status => status with { ClusterId = "000000000000000d" }),
-        ["error members: n3 does not respond, and n2 has moved to its address"] = cluster => cluster.Whole = whole => whole with
-        {
-            Members = [.. whole.Members.Select(one => one.Id == "3" ? one with { Client = whole.Members[1].Client, Healthy = false } : one)],
-        },
+        ["error members: n2 responds to the leader's heartbeats"] = cluster =>
+            cluster.Listed = one => one.Id == "2" ? one with { Stalled = true } : one,
+        ["warning members: The link between n2 and n3 is cut"] = Second(status =>
+            status with
+            {
+                DisconnectedPeers = ["n3"],
+            }
+        ),
+        ["error members: Two processes ran as n3: at a:1, and at b:1"] = Second(status =>
+            status with
+            {
+                DuplicatePeers = [new("n3", "a:1", "b:1")],
+            }
+        ),
+        ["warning members: n2 does not respond: a different node is at"] = Second(status =>
+            status with
+            {
+                ClusterId = "000000000000000d",
+            }
+        ),
+        ["error members: n3 does not respond, and n2 has moved to its address"] = cluster =>
+            cluster.Whole = whole =>
+                whole with
+                {
+                    Members =
+                    [
+                        .. whole.Members.Select(one =>
+                            one.Id == "3" ? one with { Client = whole.Members[1].Client, Healthy = false } : one
+                        ),
+                    ],
+                },
         ["error members: n3 is down, because its data directory was refused as an older copy"] = cluster =>
         {
             cluster.Stop(3);
             cluster.Listed = one => one.Id == "3" ? one with { Healthy = false } : one;
             cluster.Second = status => status with { OlderCopyPeers = ["n3"] };
         },
-        ["warning members: A cluster of 2 voters survives 0"] = cluster => cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
+        ["warning members: A cluster of 2 voters survives 0"] = cluster =>
+            cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
         ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),
         ["warning zones: Not a."] = Zones("Not a.", new ZoneStatus("a", 3, SurvivesLoss: false)),
-        ["warning zones: Not now."] = Zones("Not now.", new ZoneStatus("a", 1, SurvivesLoss: true, SurvivesLossNow: false)),
-        ["error agreement: The states of n1 and n2 differ at applied index 50000"] = Second(status => status with { StateHash = new(50_000, "bb") }),
-        ["warning agreement: The heartbeat intervals and election timeouts differ"] = Second(status => status with { Timeouts = new(500, 5000) }),
+        ["warning zones: Not now."] = Zones(
+            "Not now.",
+            new ZoneStatus("a", 1, SurvivesLoss: true, SurvivesLossNow: false)
+        ),
+        ["error agreement: The states of n1 and n2 differ at applied index 50000"] = Second(status =>
+            status with
+            {
+                StateHash = new(50_000, "bb"),
+            }
+        ),
+        ["warning agreement: The heartbeat intervals and election timeouts differ"] = Second(status =>
+            status with
+            {
+                Timeouts = new(500, 5000),
+            }
+        ),
         ["warning versions: The members run different versions"] = Second(status => status with { Version = "1.1.0" }),
-        ["warning versions: The upgrade is not finalized"] = cluster => cluster.Every = status => status with { MaxRulesVersion = 5 },
-        ["warning clock: The clock of n2 is 12"] = Second(status => status with { Time = DateTime.UtcNow.AddHours(-3.5) }),
-        ["warning clock: The clock of n2 is 36"] = Second(status => status with { Time = DateTime.UtcNow.AddSeconds(3690) }),
-        ["error memory: n2 has too little memory"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { TooSmall = true } : one,
-        ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status => status with { Memory = new(1, 256 << 20) }),
+        ["warning versions: The upgrade is not finalized"] = cluster =>
+            cluster.Every = status => status with { MaxRulesVersion = 5 },
+        ["warning clock: The clock of n2 is 12"] = Second(status =>
+            status with
+            {
+                Time = DateTime.UtcNow.AddHours(-3.5),
+            }
+        ),
+        ["warning clock: The clock of n2 is 36"] = Second(status =>
+            status with
+            {
+                Time = DateTime.UtcNow.AddSeconds(3690),
+            }
+        ),
+        ["error memory: n2 has too little memory"] = cluster =>
+            cluster.Listed = one => one.Id == "2" ? one with { TooSmall = true } : one,
+        ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status =>
+            status with
+            {
+                Memory = new(1, 256 << 20),
+            }
+        ),
         ["warning backups: n2: They are off."] = Second(Advised),
     };
 
@@ -60,7 +115,10 @@ public sealed class DoctorCommandTests : IDisposable
     {
         Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
 
-        Assert.Equal((0, "cluster 000000000000000c, leader n1, term 4\n\n0 errors, 0 warnings\n"), (ran.Code, ran.Text));
+        Assert.Equal(
+            (0, "cluster 000000000000000c, leader n1, term 4\n\n0 errors, 0 warnings\n"),
+            (ran.Code, ran.Text)
+        );
         Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
     }
 
@@ -71,10 +129,16 @@ public sealed class DoctorCommandTests : IDisposable
         _cluster.Second = Advised;
 
         Shell.Ran status = await _cluster.RunAsync("status");
-        JsonElement[] findings = [.. JsonElement.Parse((await _cluster.RunAsync("doctor", "-o", "json")).Text).Items("findings")];
+        JsonElement[] findings =
+        [
+            .. JsonElement.Parse((await _cluster.RunAsync("doctor", "-o", "json")).Text).Items("findings"),
+        ];
 
         Assert.Equal(["members", "backups"], findings.Select(finding => finding.Text("check")));
-        Assert.Equal((0, $"kvctl: {findings[0].Text("message")} {findings[0].Text("advice")}"), (status.Code, status.Error.TrimEnd()));
+        Assert.Equal(
+            (0, $"kvctl: {findings[0].Text("message")} {findings[0].Text("advice")}"),
+            (status.Code, status.Error.TrimEnd())
+        );
     }
 
     [Theory]
@@ -94,15 +158,22 @@ public sealed class DoctorCommandTests : IDisposable
     public async Task Doctor_MemberServesAnExpiredCertificate_IsAnError()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        using X509Certificate2 expired = new CertificateRequest("CN=127.0.0.1", key, HashAlgorithmName.SHA256)
-            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-2), DateTimeOffset.UtcNow.AddDays(-1));
+        using X509Certificate2 expired = new CertificateRequest(
+            "CN=127.0.0.1",
+            key,
+            HashAlgorithmName.SHA256
+        ).CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-2), DateTimeOffset.UtcNow.AddDays(-1));
         using TcpListener listener = Ports.Listen();
         _cluster.Listed = one => one.Id == "2" ? one with { Client = $"https://{listener.LocalEndpoint}" } : one;
 
         // kvctl waits only 2 s for a status, so a busy machine may need another try.
         Shell.Ran? ran = null;
         _ = ServeAsync();
-        await Eventually.HoldsAsync("doctor reports an error", async () => (ran = await _cluster.RunAsync("doctor")).Code == 6, () => ran?.Text ?? "");
+        await Eventually.HoldsAsync(
+            "doctor reports an error",
+            async () => (ran = await _cluster.RunAsync("doctor")).Code == 6,
+            () => ran?.Text ?? ""
+        );
 
         Assert.Contains("certificate or its CA has expired", ran!.Text);
 
@@ -110,7 +181,9 @@ public sealed class DoctorCommandTests : IDisposable
         {
             while (true)
             {
-                await using SslStream stream = new(new NetworkStream(await listener.AcceptSocketAsync(), ownsSocket: true));
+                await using SslStream stream = new(
+                    new NetworkStream(await listener.AcceptSocketAsync(), ownsSocket: true)
+                );
                 await stream.AuthenticateAsServerAsync(expired).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -147,7 +220,10 @@ public sealed class DoctorCommandTests : IDisposable
         Shell.Ran ran = await _cluster.RunAsync("status");
 
         Assert.Matches(@"n2 .* 1\.1\.0 +healthy", ran.Text);
-        Assert.Contains("1.0.0 (rules up to 4) on n1, n3; 1.1.0 (rules up to 5) on n2. The cluster uses rules version 4.", ran.Error);
+        Assert.Contains(
+            "1.0.0 (rules up to 4) on n1, n3; 1.1.0 (rules up to 5) on n2. The cluster uses rules version 4.",
+            ran.Error
+        );
         Assert.Equal(0, ran.Code);
     }
 
@@ -156,23 +232,35 @@ public sealed class DoctorCommandTests : IDisposable
     {
         JsonElement[] found = [.. JsonSerializer.Deserialize<JsonElement>(ran.Text).Items("findings")];
         Assert.All(found, finding => Assert.NotEmpty(finding.Text("advice")!));
-        return [.. found.Select(finding => $"{finding.GetProperty("severity")} {finding.GetProperty("check")}: {finding.GetProperty("message")}")];
+        return
+        [
+            .. found.Select(finding =>
+                $"{finding.GetProperty("severity")} {finding.GetProperty("check")}: {finding.GetProperty("message")}"
+            ),
+        ];
     }
 
-    private static Action<FakeCluster> Zones(string summary, ZoneStatus zone) => cluster =>
-    {
-        cluster.Every = status => status with { Zone = zone.Name };
-        cluster.Listed = member => member with { Zone = zone.Name };
-        cluster.Whole = whole => whole with { Zones = [zone], ZoneSummary = summary };
-    };
+    private static Action<FakeCluster> Zones(string summary, ZoneStatus zone) =>
+        cluster =>
+        {
+            cluster.Every = status => status with { Zone = zone.Name };
+            cluster.Listed = member => member with { Zone = zone.Name };
+            cluster.Whole = whole => whole with { Zones = [zone], ZoneSummary = summary };
+        };
 
-    private static Action<FakeCluster> Second(Func<NodeStatus, NodeStatus> change) => cluster => cluster.Second = change;
+    private static Action<FakeCluster> Second(Func<NodeStatus, NodeStatus> change) =>
+        cluster => cluster.Second = change;
 
     private static Func<NodeStatus, NodeStatus> Failing(string check, string impact) =>
         status => status with { Problems = [new(check, impact, "It fails.", "Mend it.")] };
 
-    private static Action<FakeCluster> SecondAsReplica(Func<NodeStatus, NodeStatus> change) => Second(status => change(status) with { Role = "learner" })
+    private static Action<FakeCluster> SecondAsReplica(Func<NodeStatus, NodeStatus> change) =>
+        Second(status => change(status) with { Role = "learner" })
         + (cluster => cluster.Listed = one => one.Id == "2" ? one with { ReadReplica = true } : one);
 
-    private static NodeStatus Advised(NodeStatus status) => status with { Advice = [new("backups", HealthImpacts.Warning, "They are off.", "Turn them on.")] };
+    private static NodeStatus Advised(NodeStatus status) =>
+        status with
+        {
+            Advice = [new("backups", HealthImpacts.Warning, "They are off.", "Turn them on.")],
+        };
 }

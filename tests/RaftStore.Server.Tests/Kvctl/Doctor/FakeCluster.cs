@@ -9,7 +9,10 @@ internal sealed class FakeCluster : IDisposable
 {
     private readonly ScriptedServer[] _servers;
 
-    public FakeCluster() => _servers = [.. Enumerable.Range(1, 3).Select(number => new ScriptedServer(request => Respond(number, request.Target)))];
+    public FakeCluster() =>
+        _servers = [
+            .. Enumerable.Range(1, 3).Select(number => new ScriptedServer(request => Respond(number, request.Target))),
+        ];
 
     /// <summary>Changes the status of n2.</summary>
     public Func<NodeStatus, NodeStatus> Second { get; set; } = status => status;
@@ -38,7 +41,10 @@ internal sealed class FakeCluster : IDisposable
 
     /// <summary>Hourly backups, the last of which has this age.</summary>
     public static Reply BackupsOf(TimeSpan age, string more = "", string target = "s3://bucket/prod") =>
-        Reply.Json(200, $$"""{"target":"{{target}}","intervalMs":3600000,"lastSuccess":"{{DateTime.UtcNow - age:O}}","backups":[]{{more}} }""");
+        Reply.Json(
+            200,
+            $$"""{"target":"{{target}}","intervalMs":3600000,"lastSuccess":"{{DateTime.UtcNow - age:O}}","backups":[]{{more}} }"""
+        );
 
     public void Stop(int number) => _servers[number - 1].Dispose();
 
@@ -47,35 +53,68 @@ internal sealed class FakeCluster : IDisposable
 
     public void Dispose() => Array.ForEach(_servers, server => server.Dispose());
 
-    private Reply Respond(int number, string target) => target.Split('?')[0] switch
-    {
-        "/v1/status" => Reply.Json(200, JsonSerializer.Serialize(StatusOf(number), ApiJson.Default.NodeStatus)[..^1] + UnknownFields + "}"),
-        "/v1/cluster" => Reply.Json(200, JsonSerializer.Serialize(Whole(Members()), ApiJson.Default.ClusterStatus)),
-        "/v1/backups" => Backups(number),
-        "/metrics" => Reply.Json(200, $"raftstore_raft_term 4\nraftstore_prefix_quota_used_bytes{{prefix=\"{QuotaPrefix}\"}} 89\n"),
-        _ => Reply.Problem(403, "forbidden", outcome: null),
-    };
+    private Reply Respond(int number, string target) =>
+        target.Split('?')[0] switch
+        {
+            "/v1/status" => Reply.Json(
+                200,
+                JsonSerializer.Serialize(StatusOf(number), ApiJson.Default.NodeStatus)[..^1] + UnknownFields + "}"
+            ),
+            "/v1/cluster" => Reply.Json(200, JsonSerializer.Serialize(Whole(Members()), ApiJson.Default.ClusterStatus)),
+            "/v1/backups" => Backups(number),
+            "/metrics" => Reply.Json(
+                200,
+                $"raftstore_raft_term 4\nraftstore_prefix_quota_used_bytes{{prefix=\"{QuotaPrefix}\"}} 89\n"
+            ),
+            _ => Reply.Problem(403, "forbidden", outcome: null),
+        };
 
-    private ClusterStatus Members() => new("000000000000000c", "n1", Term: 4, CommitIndex: 50_000)
-    {
-        Members = [.. _servers.Select((server, i) => Listed(new($"{i + 1}", $"n{i + 1}", "voter", "127.0.0.1:1", server.Endpoint.ToString(), Healthy: true)))],
-    };
+    private ClusterStatus Members() =>
+        new("000000000000000c", "n1", Term: 4, CommitIndex: 50_000)
+        {
+            Members =
+            [
+                .. _servers.Select(
+                    (server, i) =>
+                        Listed(
+                            new(
+                                $"{i + 1}",
+                                $"n{i + 1}",
+                                "voter",
+                                "127.0.0.1:1",
+                                server.Endpoint.ToString(),
+                                Healthy: true
+                            )
+                        )
+                ),
+            ],
+        };
 
     private NodeStatus StatusOf(int number)
     {
-        NodeStatus status = Every(new($"{number}", $"n{number}", "000000000000000c", "running", number == 1 ? "leader" : "follower", Term: 4, "n1")
-        {
-            CommitIndex = 50_000,
-            AppliedIndex = 50_000,
-            Revision = 7,
-            Version = "1.0.0",
-            RulesVersion = 4,
-            MaxRulesVersion = 4,
-            Memory = new(100 << 20, 1 << 30),
-            StateHash = new(50_000, "aa"),
-            Time = DateTime.UtcNow,
-            Timeouts = new(100, 1000),
-        });
+        NodeStatus status = Every(
+            new(
+                $"{number}",
+                $"n{number}",
+                "000000000000000c",
+                "running",
+                number == 1 ? "leader" : "follower",
+                Term: 4,
+                "n1"
+            )
+            {
+                CommitIndex = 50_000,
+                AppliedIndex = 50_000,
+                Revision = 7,
+                Version = "1.0.0",
+                RulesVersion = 4,
+                MaxRulesVersion = 4,
+                Memory = new(100 << 20, 1 << 30),
+                StateHash = new(50_000, "aa"),
+                Time = DateTime.UtcNow,
+                Timeouts = new(100, 1000),
+            }
+        );
         return number == 2 ? Second(status) : status;
     }
 }

@@ -10,7 +10,10 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>Serves <c>KV.Put</c> and <c>KV.Range</c> over gRPC as etcd does, or with the status that the test chose, and records what it received.</summary>
+/// <summary>
+/// Serves <c>KV.Put</c> and <c>KV.Range</c> over gRPC as etcd does, or with the status that the test chose, and records
+/// what it received.
+/// </summary>
 internal sealed class FakeEtcd : IAsyncDisposable
 {
     private const int FrameHeadBytes = 5;
@@ -24,7 +27,11 @@ internal sealed class FakeEtcd : IAsyncDisposable
     {
         _script = script;
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(options => options.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(options =>
+                options.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)
+            );
         _app = builder.Build();
         _app.Run(RespondAsync);
     }
@@ -66,13 +73,22 @@ internal sealed class FakeEtcd : IAsyncDisposable
         context.Response.ContentType = "application/grpc";
         if (status == StatusCode.OK)
         {
-            await context.Response.Body.WriteAsync(Frame(context.Request.Path.Value switch
-            {
-                "/etcdserverpb.KV/Put" => Header,
-                "/etcdserverpb.KV/Range" when _calls.Any(earlier => earlier.Value is not null && earlier.Key == call.Key) => [.. Header, .. KeyValue(call.Key)],
-                "/etcdserverpb.KV/Range" => Header,
-                var other => throw new InvalidOperationException(other),
-            }));
+            await context.Response.Body.WriteAsync(
+                Frame(
+                    context.Request.Path.Value switch
+                    {
+                        "/etcdserverpb.KV/Put" => Header,
+                        "/etcdserverpb.KV/Range"
+                            when _calls.Any(earlier => earlier.Value is not null && earlier.Key == call.Key) =>
+                        [
+                            .. Header,
+                            .. KeyValue(call.Key),
+                        ],
+                        "/etcdserverpb.KV/Range" => Header,
+                        var other => throw new InvalidOperationException(other),
+                    }
+                )
+            );
         }
 
         context.Response.AppendTrailer("grpc-status", ((int)status).ToString());
@@ -82,7 +98,8 @@ internal sealed class FakeEtcd : IAsyncDisposable
     private static byte[] Header => [0x0A, 2, 0x18, 2];
 
     /// <summary>Field 2 of a <c>RangeResponse</c>: a <c>KeyValue</c> with its key.</summary>
-    private static byte[] KeyValue(string key) => [0x12, (byte)(key.Length + 2), 0x0A, (byte)key.Length, .. Encoding.ASCII.GetBytes(key)];
+    private static byte[] KeyValue(string key) =>
+        [0x12, (byte)(key.Length + 2), 0x0A, (byte)key.Length, .. Encoding.ASCII.GetBytes(key)];
 
     private static byte[] Frame(byte[] message)
     {

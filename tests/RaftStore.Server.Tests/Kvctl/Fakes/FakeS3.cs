@@ -8,9 +8,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>A versioned bucket named <c>b</c> and an STS, over TLS. The n-th write happens n seconds after <see cref="Start"/>.</summary>
-/// <remarks>It refuses an upload without <c>Content-MD5</c>, as moto 5.2.1 does for a bucket with Object Lock. MinIO and SeaweedFS accept such uploads.
-/// It serves one request at a time, because its client blocks.</remarks>
+/// <summary>
+/// A versioned bucket named <c>b</c> and an STS, over TLS. The n-th write happens n seconds after <see cref="Start"/>.
+/// </summary>
+/// <remarks>
+/// It refuses an upload without <c>Content-MD5</c>, as moto 5.2.1 does for a bucket with Object Lock. MinIO and
+/// SeaweedFS accept such uploads. It serves one request at a time, because its client blocks.
+/// </remarks>
 internal sealed class FakeS3 : IAsyncDisposable
 {
     public const string Token = "a-service-account";
@@ -24,11 +28,15 @@ internal sealed class FakeS3 : IAsyncDisposable
     private FakeS3(X509Certificate2 certificate)
     {
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(options =>
-        {
-            options.Limits.MinRequestBodyDataRate = options.Limits.MinResponseDataRate = null;
-            options.Listen(IPAddress.Loopback, 0, listen => listen.UseHttps(certificate, https => https.HandshakeTimeout = Eventually.Deadline));
-        });
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(options =>
+            {
+                options.Limits.MinRequestBodyDataRate = options.Limits.MinResponseDataRate = null;
+                options.Listen(IPAddress.Loopback, 0, listen =>
+                    listen.UseHttps(certificate, https => https.HandshakeTimeout = Eventually.Deadline)
+                );
+            });
         _app = builder.Build();
         _app.Run(RespondAsync);
     }
@@ -51,16 +59,25 @@ internal sealed class FakeS3 : IAsyncDisposable
     {
         context.Response.StatusCode = status;
         string error = $"<Error><Code>{code}</Code><Message>refused</Message></Error>";
-        return context.Response.WriteAsync(context.Request.Path == "/" ? $"<ErrorResponse>{error}</ErrorResponse>" : error);
+        return context.Response.WriteAsync(
+            context.Request.Path == "/" ? $"<ErrorResponse>{error}</ErrorResponse>" : error
+        );
     }
 
-    private static async Task AssumeRoleAsync(HttpContext context) => await ((await context.Request.ReadFormAsync())["WebIdentityToken"] != Token
-        ? RefuseAsync(context, 403, "AccessDenied")
-        : context.Response.WriteAsync($"""
-            <AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>id</AccessKeyId>
-            <SecretAccessKey>secret</SecretAccessKey><SessionToken>session</SessionToken><Expiration>{DateTime.UtcNow.AddHours(1):O}</Expiration>
-            </Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>
-            """));
+    private static async Task AssumeRoleAsync(HttpContext context) =>
+        await (
+            (await context.Request.ReadFormAsync())["WebIdentityToken"] != Token
+                ? RefuseAsync(context, 403, "AccessDenied")
+                : context.Response.WriteAsync(
+                    $"""
+                    <AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>id</AccessKeyId>
+                    <SecretAccessKey>secret</SecretAccessKey><SessionToken>session</SessionToken><Expiration>{DateTime.UtcNow.AddHours(
+                        1
+                    ):O}</Expiration>
+                    </Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>
+                    """
+                )
+        );
 
     private Task RespondAsync(HttpContext context)
     {
@@ -73,9 +90,15 @@ internal sealed class FakeS3 : IAsyncDisposable
             _ when request.Headers["x-amz-security-token"] != "session" => RefuseAsync(context, 403, "AccessDenied"),
             "GET" => request.Query.ContainsKey("versions") ? ListVersionsAsync(context) : GetAsync(context, key),
             "PUT" => PutAsync(context, key),
-            "POST" when request.Query.ContainsKey("uploads") =>
-                context.Response.WriteAsync("<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>"),
-            "POST" => StoreAsync(context, key, [.. _parts], "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>"),
+            "POST" when request.Query.ContainsKey("uploads") => context.Response.WriteAsync(
+                "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>"
+            ),
+            "POST" => StoreAsync(
+                context,
+                key,
+                [.. _parts],
+                "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>"
+            ),
             _ => StoreAsync(context, key, content: null),
         };
     }
@@ -111,17 +134,24 @@ internal sealed class FakeS3 : IAsyncDisposable
     private async Task GetAsync(HttpContext context, string key)
     {
         string? wanted = context.Request.Query["versionId"];
-        (_, byte[]? content, int id) = _versions.Find(version => version.Key == key && (wanted is null || wanted == $"{version.Id}"));
+        (_, byte[]? content, int id) = _versions.Find(version =>
+            version.Key == key && (wanted is null || wanted == $"{version.Id}")
+        );
         var range = context.Request.GetTypedHeaders().Range!.Ranges.Single();
         if (content is null || range.From >= content.Length)
         {
-            await (content is null ? RefuseAsync(context, 404, "NoSuchKey") : RefuseAsync(context, 416, "InvalidRange"));
+            await (
+                content is null ? RefuseAsync(context, 404, "NoSuchKey") : RefuseAsync(context, 416, "InvalidRange")
+            );
             return;
         }
 
         (int start, int end) = ((int)range.From!.Value, (int)Math.Min(range.To!.Value + 1, content.Length));
         (context.Response.StatusCode, context.Response.ContentLength) = (206, end - start);
-        (context.Response.Headers.ETag, context.Response.Headers.ContentRange) = ($"\"{id}\"", $"bytes {start}-{end - 1}/{content.Length}");
+        (context.Response.Headers.ETag, context.Response.Headers.ContentRange) = (
+            $"\"{id}\"",
+            $"bytes {start}-{end - 1}/{content.Length}"
+        );
         await context.Response.Body.WriteAsync(content.AsMemory(start..end));
     }
 
@@ -129,16 +159,26 @@ internal sealed class FakeS3 : IAsyncDisposable
     private Task ListVersionsAsync(HttpContext context)
     {
         IQueryCollection query = context.Request.Query;
-        var all = _versions.Where(version => version.Key.StartsWith(query["prefix"]!))
-            .OrderBy(version => version.Key, StringComparer.Ordinal).ToList();
-        int position = 1 + all.FindIndex(version => query["key-marker"] == version.Key && query["version-id-marker"] == $"{version.Id}");
+        var all = _versions
+            .Where(version => version.Key.StartsWith(query["prefix"]!))
+            .OrderBy(version => version.Key, StringComparer.Ordinal)
+            .ToList();
+        int position =
+            1
+            + all.FindIndex(version =>
+                query["key-marker"] == version.Key && query["version-id-marker"] == $"{version.Id}"
+            );
         (string key, byte[]? content, int id) = all[position];
         string element = content is null ? "DeleteMarker" : "Version";
-        return context.Response.WriteAsync($"""
+        return context.Response.WriteAsync(
+            $"""
             <ListVersionsResult><IsTruncated>{(position + 1 < all.Count ? "true" : "false")}</IsTruncated>
             <NextKeyMarker>{key}</NextKeyMarker><NextVersionIdMarker>{id}</NextVersionIdMarker>
-            <{element}><Key>{key}</Key><VersionId>{id}</VersionId><LastModified>{Start.AddSeconds(id):O}</LastModified><Size>{content?.Length ?? 0}</Size>
+            <{element}><Key>{key}</Key><VersionId>{id}</VersionId><LastModified>{Start.AddSeconds(
+                id
+            ):O}</LastModified><Size>{content?.Length ?? 0}</Size>
             </{element}></ListVersionsResult>
-            """);
+            """
+        );
     }
 }

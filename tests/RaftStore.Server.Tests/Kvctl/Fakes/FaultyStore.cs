@@ -84,20 +84,26 @@ internal sealed class FaultyStore : IDisposable
             string[] target = request.Target.Split('?', 2);
             string path = target[0];
             NameValueCollection query = HttpUtility.ParseQueryString(target.ElementAtOrDefault(1) ?? "");
-            return Intercept?.Invoke(request) ?? path switch
-            {
-                "/v1/cluster" => Reply.Json(200,
-                    $$"""{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":["""
-                        + $$"""{"id":"1","name":"n1","role":"voter","client":"{{Endpoint.GetLeftPart(UriPartial.Authority)}}"}{{_others}}]}"""),
-                "/v1/status" => Reply.Json(200, """{"name":"n1","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"aa"}}"""),
-                "/v1/watch" => Watch(long.Parse(query["from_revision"]!)),
-                "/v1/txn" => Transact(JsonElement.Parse(request.Body)),
-                _ when !path.StartsWith("/v1/kv") => Reply.Problem(404, "not-found", null),
-                _ when query["revision"] is not null => Reply.Problem(410, "compacted", null),
-                "/v1/kv" => Many(request, query),
-                _ when request.Method == "GET" => Get(KeyOf(path)),
-                _ => Change(request, KeyOf(path)),
-            };
+            return Intercept?.Invoke(request)
+                ?? path switch
+                {
+                    "/v1/cluster" => Reply.Json(
+                        200,
+                        $$"""{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":["""
+                            + $$"""{"id":"1","name":"n1","role":"voter","client":"{{Endpoint.GetLeftPart(UriPartial.Authority)}}"}{{_others}}]}"""
+                    ),
+                    "/v1/status" => Reply.Json(
+                        200,
+                        """{"name":"n1","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"aa"}}"""
+                    ),
+                    "/v1/watch" => Watch(long.Parse(query["from_revision"]!)),
+                    "/v1/txn" => Transact(JsonElement.Parse(request.Body)),
+                    _ when !path.StartsWith("/v1/kv") => Reply.Problem(404, "not-found", null),
+                    _ when query["revision"] is not null => Reply.Problem(410, "compacted", null),
+                    "/v1/kv" => Many(request, query),
+                    _ when request.Method == "GET" => Get(KeyOf(path)),
+                    _ => Change(request, KeyOf(path)),
+                };
         }
 
         static string KeyOf(string path) => Uri.UnescapeDataString(path["/v1/kv/".Length..]);
@@ -115,7 +121,11 @@ internal sealed class FaultyStore : IDisposable
         }
 
         string items = string.Join(',', found.Select(ToJson));
-        return Reply.Json(200, $$"""{"revision":{{_store.Revision}},"count":{{found.Length}},"more":false,"items":[{{items}}]}""", RevisionHeader);
+        return Reply.Json(
+            200,
+            $$"""{"revision":{{_store.Revision}},"count":{{found.Length}},"more":false,"items":[{{items}}]}""",
+            RevisionHeader
+        );
     }
 
     /// <summary>What has changed since a revision. Then the connection ends, and the client asks again.</summary>
@@ -127,7 +137,9 @@ internal sealed class FaultyStore : IDisposable
             if (!WatchesMissChanges || revision % 10 != 0 || revision == _store.Revision)
             {
                 string changes = string.Join(',', ChangesAt(revision));
-                events.Append($"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{changes}]}}\n\n");
+                events.Append(
+                    $"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{changes}]}}\n\n"
+                );
             }
         }
 
@@ -155,10 +167,17 @@ internal sealed class FaultyStore : IDisposable
         string key = Text(compare.GetProperty("key").GetBytesFromBase64());
         JsonElement wanted = compare.GetProperty("value");
         bool exists = _store.Keys.TryGetValue(key, out KvItem held);
-        if (wanted.ValueKind == JsonValueKind.Number ? wanted.GetInt64() != held.ModRevision : wanted.GetBoolean() != exists)
+        if (
+            wanted.ValueKind == JsonValueKind.Number
+                ? wanted.GetInt64() != held.ModRevision
+                : wanted.GetBoolean() != exists
+        )
         {
             string item = exists ? ToJson(held) : "";
-            return Reply.Json(200, $$$"""{"succeeded":false,"revision":{{{_store.Revision}}},"responses":[{"get":{"items":[{{{item}}}]}}]}""");
+            return Reply.Json(
+                200,
+                $$$"""{"succeeded":false,"revision":{{{_store.Revision}}},"responses":[{"get":{"items":[{{{item}}}]}}]}"""
+            );
         }
 
         Put(key, json.GetProperty("success")[0].GetProperty("put").GetProperty("value").GetBytesFromBase64());
@@ -184,7 +203,9 @@ internal sealed class FaultyStore : IDisposable
     {
         bool exists = _store.Keys.TryGetValue(key, out KvItem held);
         bool mustNotExist = request.Headers.TryGetValue("If-None-Match", out _);
-        bool mismatches = request.Headers.TryGetValue("If-Match", out string? tag) && !(exists && (tag == "*" || tag == Tag(held.ModRevision)));
+        bool mismatches =
+            request.Headers.TryGetValue("If-Match", out string? tag)
+            && !(exists && (tag == "*" || tag == Tag(held.ModRevision)));
         if ((mustNotExist && exists) || mismatches)
         {
             return Reply.Json(412, """{"outcome":"not-applied"}""", RevisionHeader, "ETag: " + Tag(held.ModRevision));

@@ -4,7 +4,9 @@ using System.Text;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>Responds to the first bytes of every connection as a server without TLS does: with 400, in plain text.</summary>
+/// <summary>
+/// Responds to the first bytes of every connection as a server without TLS does: with 400, in plain text.
+/// </summary>
 internal sealed class PlainServer : IDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
@@ -27,7 +29,11 @@ internal sealed class PlainServer : IDisposable
             {
                 using Socket socket = await _listener.AcceptSocketAsync();
                 await socket.ReceiveAsync(new byte[4096]);
-                await socket.SendAsync(Encoding.ASCII.GetBytes("HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"));
+                await socket.SendAsync(
+                    Encoding.ASCII.GetBytes(
+                        "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+                    )
+                );
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)

@@ -5,7 +5,9 @@ using RaftStore.Kv.Store;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>The real state machine behind the fake servers, with a copy of every revision. Keys and values are Latin-1 strings.</summary>
+/// <summary>
+/// The real state machine behind the fake servers, with a copy of every revision. Keys and values are Latin-1 strings.
+/// </summary>
 internal sealed class RecordedStore : IDisposable
 {
     private readonly KvStore _store = new();
@@ -29,8 +31,13 @@ internal sealed class RecordedStore : IDisposable
         if (!_history.ContainsKey(Revision))
         {
             using KvReader reader = _store.Current.OpenReader();
-            _history[Revision] = reader.Read(new RangeQuery(KeyRange.From(default))).Items()
-                .ToDictionary(item => Text(item.Key), item => item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() });
+            _history[Revision] = reader
+                .Read(new RangeQuery(KeyRange.From(default)))
+                .Items()
+                .ToDictionary(
+                    item => Text(item.Key),
+                    item => item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() }
+                );
         }
     }
 

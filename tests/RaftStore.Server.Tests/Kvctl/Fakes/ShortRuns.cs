@@ -2,8 +2,10 @@ using System.Text.Json;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>Runs commands that take as long as they are told to. A short time is enough on an idle machine. On a busy one, the run is repeated with twice
-/// the time.</summary>
+/// <summary>
+/// Runs commands that take as long as they are told to. A short time is enough on an idle machine. On a busy one, the
+/// run is repeated with twice the time.
+/// </summary>
 internal static class ShortRuns
 {
     /// <summary>Enough responses that every kind of request and of scripted reply is among them.</summary>
@@ -30,10 +32,15 @@ internal static class ShortRuns
         await RepeatAsync(async time =>
         {
             reset?.Invoke();
-            ran = await Shell.RunAsync([endpoint], ["bench", .. args, "--duration", Text(time), "--warmup", "10ms", "-o", "json"]);
+            ran = await Shell.RunAsync(
+                [endpoint],
+                ["bench", .. args, "--duration", Text(time), "--warmup", "10ms", "-o", "json"]
+            );
             Assert.True(ran.Output.Length > 0, $"exit code {ran.Code}: {ran.Error}");
             JsonElement run = JsonElement.Parse(ran.Text).GetProperty("runs")[0];
-            return run.Number("operations") + run.GetProperty("errors").EnumerateObject().Sum(error => error.Value.GetInt64()) >= MinResponses;
+            return run.Number("operations")
+                    + run.GetProperty("errors").EnumerateObject().Sum(error => error.Value.GetInt64())
+                >= MinResponses;
         });
         Assert.True(code == ran.Code, $"exit code {ran.Code}: {ran.Error}");
         return JsonElement.Parse(ran.Text);

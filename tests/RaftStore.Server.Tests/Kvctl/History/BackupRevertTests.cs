@@ -22,8 +22,9 @@ public sealed class BackupRevertTests : IAsyncDisposable
         await (_cluster?.DisposeAsync() ?? default);
 
         // A killed node's backup thread may still be writing its last file.
-        await Eventually.HoldsAsync("the target is deleted",
-            () => Record.Exception(() => _target.Delete(recursive: true)) is not IOException);
+        await Eventually.HoldsAsync("the target is deleted", () =>
+            Record.Exception(() => _target.Delete(recursive: true)) is not IOException
+        );
     }
 
     [Theory]
@@ -33,15 +34,33 @@ public sealed class BackupRevertTests : IAsyncDisposable
     public async Task Revert_OfACompactedDeletion_IsOneRevisionThatCanBeReverted(int keys, int valueBytes)
     {
         await StartAsync();
-        await _client.Txn().Put("app/lock", "held", ttl: TimeSpan.FromHours(1)).Put("app/changed", "old").Put("app/same", "v").CommitAsync();
+        await _client
+            .Txn()
+            .Put("app/lock", "held", ttl: TimeSpan.FromHours(1))
+            .Put("app/changed", "old")
+            .Put("app/same", "v")
+            .CommitAsync();
         long to = await FillAsync(keys, valueBytes);
         string[] then = [.. (await ListAsync()).Where(line => !line.StartsWith("app/lock"))];
         await _client.DeleteRangeAsync(App);
-        await _client.Txn().Put("app/changed", "new").Put("app/same", "v").Put("app/new", "v").Put("other", "kept").CommitAsync();
+        await _client
+            .Txn()
+            .Put("app/changed", "new")
+            .Put("app/same", "v")
+            .Put("app/new", "v")
+            .Put("other", "kept")
+            .CommitAsync();
         long last = await CompactAsync();
         string[] before = await ListAsync();
 
-        Shell.Ran compacted = await Shell.RunAsync([_cluster!.Nodes[0].Endpoint], "revert", "app/", "--to", $"{to}", "--yes");
+        Shell.Ran compacted = await Shell.RunAsync(
+            [_cluster!.Nodes[0].Endpoint],
+            "revert",
+            "app/",
+            "--to",
+            $"{to}",
+            "--yes"
+        );
         Shell.Ran dryRun = await RevertAsync(to, answer: null, "--dry-run", "-o", "json");
         Shell.Ran declined = await RevertAsync(to, () => Task.FromResult("n"));
         Shell.Ran ran = await RevertAsync(to, answer: null, "--yes");
@@ -50,13 +69,16 @@ public sealed class BackupRevertTests : IAsyncDisposable
         Assert.Equal((keys + 2, 1), (JsonNode.Parse(dryRun.Text)!["changes"]!.AsArray().Count, declined.Code));
         ran.AssertOk();
         Assert.DoesNotContain("not atomic", ran.Error);
-        Assert.EndsWith($"""
+        Assert.EndsWith(
+            $"""
             left alone because of a lease: 1 key
                 app/lock
             restored {keys + 1}, deleted 1, revision {last + 1}
             to undo this: kvctl undo {last + 1}
 
-            """, ran.Text);
+            """,
+            ran.Text
+        );
         Assert.Equal(then, await ListAsync());
         Assert.Equal(last, (await _client.GetAsync("app/same"))!.ModRevision);
 
@@ -73,15 +95,25 @@ public sealed class BackupRevertTests : IAsyncDisposable
         await _client.DeleteRangeAsync(KeyRange.Prefix("app/0"));
         await CompactAsync();
 
-        foreach ((Func<Task> change, int code) in new (Func<Task>, int)[]
-        {
-            (() => _client.PutAsync("app/same", "v"), 3),
-            (() => _client.PutAsync("app/same", "v", new PutOptions { Ttl = TimeSpan.FromHours(1) }), 3),
-            (() => _client.DeleteAsync("app/too"), 3),
-            (() => _client.PutAsync("app/new", "v"), 3),
-            (() => _client.DeleteAsync("app/new"), 3),
-            (() => _client.Txn().Put("app/00100-registration", "v", ttl: TimeSpan.FromHours(1)).Put("other", "v").CommitAsync(), 0),
-        })
+        foreach (
+            (Func<Task> change, int code) in new (Func<Task>, int)[]
+            {
+                (() => _client.PutAsync("app/same", "v"), 3),
+                (() => _client.PutAsync("app/same", "v", new PutOptions { Ttl = TimeSpan.FromHours(1) }), 3),
+                (() => _client.DeleteAsync("app/too"), 3),
+                (() => _client.PutAsync("app/new", "v"), 3),
+                (() => _client.DeleteAsync("app/new"), 3),
+                (
+                    () =>
+                        _client
+                            .Txn()
+                            .Put("app/00100-registration", "v", ttl: TimeSpan.FromHours(1))
+                            .Put("other", "v")
+                            .CommitAsync(),
+                    0
+                ),
+            }
+        )
         {
             Shell.Ran ran = await RevertAsync(to, async () =>
             {
@@ -160,7 +192,8 @@ public sealed class BackupRevertTests : IAsyncDisposable
         Assert.Equal((0, 2), ((await RevertAsync(to, answer: null, "--yes")).Code, await _client.CountAsync(App)));
     }
 
-    // Defect: the revert took the archive's end for the state at a later time, and deleted the keys that were written in between.
+    // Defect: the revert took the archive's end for the state at a later time, and deleted the keys that were written
+    // in between.
     [Fact]
     public async Task Revert_ToATimeAfterTheArchivesEnd_IsRefusedOnceTheClusterHasLaterChanges()
     {
@@ -178,23 +211,43 @@ public sealed class BackupRevertTests : IAsyncDisposable
 
         await _cluster.Nodes[0].RestartAsync();
         await _client.PutAsync("app/later", "v");
-        DateTimeOffset time = (await _client.GetAsync("app/later", new ReadOptions { WithLastChange = true }))!.LastChange!.Time;
+        DateTimeOffset time = (await _client.GetAsync("app/later", new ReadOptions { WithLastChange = true }))!
+            .LastChange!
+            .Time;
         await Eventually.HoldsAsync("a later change has a later time", async () =>
         {
             await _client.PutAsync("other", "v");
-            return (await _client.GetAsync("other", new ReadOptions { WithLastChange = true }))!.LastChange!.Time > time;
+            return (await _client.GetAsync("other", new ReadOptions { WithLastChange = true }))!.LastChange!.Time
+                > time;
         });
         await _client.PutAsync("other", "v");
         await CompactAsync();
 
-        Shell.Ran ran = await Shell.RunAsync([_cluster.Nodes[0].Endpoint], "revert", "app/", "--to", Moment.Format(time), "--from-backup", stale, "--yes");
+        Shell.Ran ran = await Shell.RunAsync(
+            [_cluster.Nodes[0].Endpoint],
+            "revert",
+            "app/",
+            "--to",
+            Moment.Format(time),
+            "--from-backup",
+            stale,
+            "--yes"
+        );
 
         Assert.Contains($"use --to {archived}", ran.Error);
         Assert.Equal((6, 2), (ran.Code, await _client.CountAsync(App)));
     }
 
     private static CommandIo Io(Stream input, Stream output, TextWriter error) =>
-        new() { Input = input, Output = output, Error = error, IsOutputTerminal = false, ErrorWidth = () => null, Environment = _ => null };
+        new()
+        {
+            Input = input,
+            Output = output,
+            Error = error,
+            IsOutputTerminal = false,
+            ErrorWidth = () => null,
+            Environment = _ => null,
+        };
 
     private async Task StartAsync(bool takesBackups = true)
     {
@@ -214,7 +267,9 @@ public sealed class BackupRevertTests : IAsyncDisposable
     }
 
     private Task ArchivedAsync(long revision) =>
-        Eventually.HoldsAsync($"revision {revision} is archived", async () => (await _client.Maintenance.BackupsAsync()).ArchivedRevision >= revision);
+        Eventually.HoldsAsync($"revision {revision} is archived", async () =>
+            (await _client.Maintenance.BackupsAsync()).ArchivedRevision >= revision
+        );
 
     /// <returns>The last revision.</returns>
     private async Task<long> FillAsync(int keys, int valueBytes = 1, char letter = 'v')
@@ -222,7 +277,12 @@ public sealed class BackupRevertTests : IAsyncDisposable
         long revision = 0;
         foreach (int[] some in Enumerable.Range(0, keys).Chunk(valueBytes > 1 ? 1 : 128))
         {
-            revision = (await some.Aggregate(_client.Txn(), (txn, i) => txn.Put($"app/{i:00000}", new string(letter, valueBytes))).CommitAsync()).Revision;
+            revision = (
+                await some.Aggregate(_client.Txn(), (txn, i) =>
+                        txn.Put($"app/{i:00000}", new string(letter, valueBytes))
+                    )
+                    .CommitAsync()
+            ).Revision;
         }
 
         return revision;
@@ -238,7 +298,11 @@ public sealed class BackupRevertTests : IAsyncDisposable
     }
 
     private async Task<string[]> ListAsync() =>
-        await _client.ListPagesAsync(App).SelectMany(page => page.Entries).Select(entry => $"{entry.Key}={entry.Value}").ToArrayAsync();
+        await _client
+            .ListPagesAsync(App)
+            .SelectMany(page => page.Entries)
+            .Select(entry => $"{entry.Key}={entry.Value}")
+            .ToArrayAsync();
 
     private async Task KvctlAsync(params string[] arguments)
     {
@@ -249,16 +313,35 @@ public sealed class BackupRevertTests : IAsyncDisposable
     /// <param name="answer">Runs when the command asks; null if it must not ask.</param>
     private async Task<Shell.Ran> RevertAsync(long to, Func<Task<string>>? answer, params string[] options)
     {
-        using MemoryStream input = new AnswerStream(answer), output = new();
+        using MemoryStream input = new AnswerStream(answer),
+            output = new();
         using StringWriter error = new();
         string[] line =
-            ["revert", "app/", "--to", $"{to}", "--from-backup", _target.FullName, "--timeout", "80s", "--endpoints", $"{_cluster!.Nodes[0].Endpoint}"];
-        return new Shell.Ran(await CommandRunner.RunAsync([.. line, .. options], Io(input, output, error)), output.ToArray(), error.ToString());
+        [
+            "revert",
+            "app/",
+            "--to",
+            $"{to}",
+            "--from-backup",
+            _target.FullName,
+            "--timeout",
+            "80s",
+            "--endpoints",
+            $"{_cluster!.Nodes[0].Endpoint}",
+        ];
+        return new Shell.Ran(
+            await CommandRunner.RunAsync([.. line, .. options], Io(input, output, error)),
+            output.ToArray(),
+            error.ToString()
+        );
     }
 
     private sealed class AnswerStream(Func<Task<string>>? answer) : MemoryStream
     {
-        public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+        public override async ValueTask<int> ReadAsync(
+            Memory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
         {
             string line = await answer!() + "\n";
             return Encoding.UTF8.GetBytes(line, buffer.Span);

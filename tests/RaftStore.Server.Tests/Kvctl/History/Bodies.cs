@@ -9,10 +9,19 @@ internal static class Bodies
 {
     public static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
 
-    public static Reply Of(object body) => Reply.Json(200, JsonSerializer.Serialize(body, body.GetType(), ApiJson.Default));
+    public static Reply Of(object body) =>
+        Reply.Json(200, JsonSerializer.Serialize(body, body.GetType(), ApiJson.Default));
 
     public static KvItem Item(string key, string value, long lease = 0) =>
-        new() { Key = Bytes(key), Value = Bytes(value), CreateRevision = 2, ModRevision = 2, Version = 1, Lease = lease };
+        new()
+        {
+            Key = Bytes(key),
+            Value = Bytes(value),
+            CreateRevision = 2,
+            ModRevision = 2,
+            Version = 1,
+            Lease = lease,
+        };
 
     public static string PathOf(ScriptedRequest request) => request.Target.Split('?')[0];
 }

@@ -13,9 +13,22 @@ public sealed class LogCommandTests
     private static readonly RevisionChanges[] Revisions =
     [
         new(9, "ada", "user", 0, 1000, [new("delete", Bytes("p/big/1"), 0, 0)], Noon, CommonPrefix: Bytes("p/big/")),
-        Put(8) with { Author = "ci", AuthorKind = "token", TimeInDoubt = true },
-        Put(7) with { Time = Noon.AddYears(7000) },
-        Put(6) with { Author = "unknown", AuthorKind = "unknown", Time = null },
+        Put(8) with
+        {
+            Author = "ci",
+            AuthorKind = "token",
+            TimeInDoubt = true,
+        },
+        Put(7) with
+        {
+            Time = Noon.AddYears(7000),
+        },
+        Put(6) with
+        {
+            Author = "unknown",
+            AuthorKind = "unknown",
+            Time = null,
+        },
     ];
 
     [Fact]
@@ -25,7 +38,8 @@ public sealed class LogCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "log", "p/");
 
-        Assert.Equal($"""
+        Assert.Equal(
+            $"""
             9  2020-01-01T12:00:00.000Z  ada  1000 deletes
                 delete p/big/1
                 and 999 more: kvctl diff p/big/ --from 8 --to 9 --keys-only
@@ -34,7 +48,9 @@ public sealed class LogCommandTests
             7  9020-01-01T12:00:00.000Z?  bob  put p/a
             6  unknown  unknown  put p/a
 
-            """, ran.Text);
+            """,
+            ran.Text
+        );
         Assert.StartsWith("kvctl: the times of revisions 7 to 8 are in doubt", ran.Error);
         Assert.EndsWith("the history ends here; revisions up to 5 are compacted\n", ran.Error);
     }
@@ -46,7 +62,10 @@ public sealed class LogCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "log", "--min-deletes", "100");
 
-        Assert.EndsWith("and 999 more: kvctl diff '' --from 8 --to 9 --keys-only\n    to undo this: kvctl undo 9\n", ran.Text);
+        Assert.EndsWith(
+            "and 999 more: kvctl diff '' --from 8 --to 9 --keys-only\n    to undo this: kvctl undo 9\n",
+            ran.Text
+        );
         Assert.Contains("min_deletes=100", server.Requests[0].Target);
     }
 
@@ -57,7 +76,10 @@ public sealed class LogCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "log", "--since", "1h");
 
-        Assert.Equal((2, "kvctl: log: D. Without --since and --until, the log shows all that is left.\n"), (ran.Code, ran.Error));
+        Assert.Equal(
+            (2, "kvctl: log: D. Without --since and --until, the log shows all that is left.\n"),
+            (ran.Code, ran.Error)
+        );
     }
 
     [Fact]
@@ -65,11 +87,19 @@ public sealed class LogCommandTests
     {
         using ScriptedServer server = Serve(Revisions);
 
-        JsonArray revisions = JsonNode.Parse((await Shell.RunAsync(server, "log", "p/", "--since", "5", "-o", "json")).Text)!["revisions"]!.AsArray();
+        JsonArray revisions = JsonNode.Parse(
+            (await Shell.RunAsync(server, "log", "p/", "--since", "5", "-o", "json")).Text
+        )!["revisions"]!.AsArray();
 
         Assert.Equal(
-            ["ada 2020-01-01T12:00:00.000Z ", "ci 2020-01-01T12:00:00.000Z true", "bob 9020-01-01T12:00:00.000Z true", "unknown  "],
-            revisions.Select(revision => $"{revision!["author"]} {revision["time"]} {revision["timeInDoubt"]}"));
+            [
+                "ada 2020-01-01T12:00:00.000Z ",
+                "ci 2020-01-01T12:00:00.000Z true",
+                "bob 9020-01-01T12:00:00.000Z true",
+                "unknown  ",
+            ],
+            revisions.Select(revision => $"{revision!["author"]} {revision["time"]} {revision["timeInDoubt"]}")
+        );
         Assert.Equal("p/big/1", (string?)revisions[0]!["changes"]![0]!["key"]);
         Assert.StartsWith("/v1/changes?prefix=p/&since=5&", Assert.Single(server.Requests).Target);
     }
@@ -81,14 +111,22 @@ public sealed class LogCommandTests
     {
         using ScriptedServer server = Serve([.. Enumerable.Range(0, 30).Select(age => Put(100 - age))]);
 
-        Shell.Ran ran = await Shell.RunAsync(["log", "--timeout", "80s", "--endpoints", server.Endpoint.ToString()], [], isTerminal, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["log", "--timeout", "80s", "--endpoints", server.Endpoint.ToString()],
+            [],
+            isTerminal,
+            _ => null
+        );
 
         Assert.Equal((0, lines), (ran.Code, ran.Text.Count(character => character == '\n')));
         Assert.Contains(said, ran.Error);
     }
 
-    private static RevisionChanges Put(long revision) => new(revision, "bob", "user", 1, 0, [new("put", Bytes("p/a"), 1, 1)], Noon);
+    private static RevisionChanges Put(long revision) =>
+        new(revision, "bob", "user", 1, 0, [new("put", Bytes("p/a"), 1, 1)], Noon);
 
     private static ScriptedServer Serve(RevisionChanges[] revisions) =>
-        new(request => PathOf(request) == "/v1/changes" ? Of(new ChangeLogResponse(5, revisions)) : Of(new MomentResponse(9, 5)));
+        new(request =>
+            PathOf(request) == "/v1/changes" ? Of(new ChangeLogResponse(5, revisions)) : Of(new MomentResponse(9, 5))
+        );
 }

@@ -19,7 +19,8 @@ public sealed class RevertCommandTests
         Shell.Ran ran = await RunAsync(server, "y\n");
 
         Assert.Equal((0, 10), (ran.Code, ran.Text.Split("\n+++ p/").Length - 1));
-        Assert.EndsWith($"""
+        Assert.EndsWith(
+            $"""
             and 2 more; --dry-run shows all
             from revision 9 back to 4: 12 keys to restore, 0 to delete
             left alone because of a lease: 1 key
@@ -27,8 +28,13 @@ public sealed class RevertCommandTests
             restored 12, deleted 0, revision 15
             to undo this: kvctl undo 15
 
-            """, ran.Text);
-        Assert.Equal("""/v1/revert?prefix=p/ {"to":"4","unchangedSince":9}""", $"{server.Requests[^1].Target} {server.Requests[^1].BodyText}");
+            """,
+            ran.Text
+        );
+        Assert.Equal(
+            """/v1/revert?prefix=p/ {"to":"4","unchangedSince":9}""",
+            $"{server.Requests[^1].Target} {server.Requests[^1].BodyText}"
+        );
     }
 
     [Theory]
@@ -54,7 +60,10 @@ public sealed class RevertCommandTests
         JsonNode json = JsonNode.Parse((await RunAsync(server, "", "--dry-run", "-o", "json")).Text)!;
 
         Assert.Equal((0, 12), (text.Code, text.Text.Split("\n+++ p/k").Length - 1));
-        Assert.Equal((false, 12, "p/held"), ((bool)json["applied"]!, json["changes"]!.AsArray().Count, (string?)json["leasedKeys"]![0]!["key"]));
+        Assert.Equal(
+            (false, 12, "p/held"),
+            ((bool)json["applied"]!, json["changes"]!.AsArray().Count, (string?)json["leasedKeys"]![0]!["key"])
+        );
         Assert.DoesNotContain(server.Requests, request => request.Method == "POST");
     }
 
@@ -120,12 +129,27 @@ public sealed class RevertCommandTests
         Assert.Equal(server.Requests[1].Headers["Idempotency-Key"], server.Requests[2].Headers["Idempotency-Key"]);
     }
 
-    private static Task<Shell.Ran> RunAsync(ScriptedServer server, string answer, params string[] options) => Shell.RunAsync(
-        ["revert", "p/", "--to", "4", "--timeout", "80s", "--endpoints", server.Endpoint.ToString(), .. options], Bytes(answer));
+    private static Task<Shell.Ran> RunAsync(ScriptedServer server, string answer, params string[] options) =>
+        Shell.RunAsync(
+            ["revert", "p/", "--to", "4", "--timeout", "80s", "--endpoints", server.Endpoint.ToString(), .. options],
+            Bytes(answer)
+        );
 
     /// <param name="revert">Responds to the write, given the number of earlier requests.</param>
-    private static ScriptedServer Serve(Func<int, Reply> revert) => new((request, before) => request.Method == "POST" ? revert(before)
-        : PathOf(request) == "/v1/revert" ? Of(Preview)
-        : Of(new DiffResponse(9, 4,
-            [new(After: Item("p/held", "v", lease: 7)), .. Enumerable.Range(10, 12).Select(i => new KeyDifference(After: Item($"p/k{i}", "v")))])));
+    private static ScriptedServer Serve(Func<int, Reply> revert) =>
+        new(
+            (request, before) =>
+                request.Method == "POST" ? revert(before)
+                : PathOf(request) == "/v1/revert" ? Of(Preview)
+                : Of(
+                    new DiffResponse(
+                        9,
+                        4,
+                        [
+                            new(After: Item("p/held", "v", lease: 7)),
+                            .. Enumerable.Range(10, 12).Select(i => new KeyDifference(After: Item($"p/k{i}", "v"))),
+                        ]
+                    )
+                )
+        );
 }

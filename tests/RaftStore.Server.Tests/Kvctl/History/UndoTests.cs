@@ -14,7 +14,9 @@ public sealed class UndoTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await RaftStoreTestCluster.StartAsync(new RaftStoreTestClusterOptions { NodeCount = 1, Flags = { ["request-timeout"] = "1m" } });
+        _cluster = await RaftStoreTestCluster.StartAsync(
+            new RaftStoreTestClusterOptions { NodeCount = 1, Flags = { ["request-timeout"] = "1m" } }
+        );
         _client = _cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
     }
 
@@ -25,7 +27,11 @@ public sealed class UndoTests : IAsyncLifetime
     {
         await Enumerable.Range(0, 12).Aggregate(_client.Txn(), (txn, i) => txn.Put($"app/{i}", "v")).CommitAsync();
         Assert.EndsWith("app/9\nwould delete 12 keys\n", await OkAsync("del --prefix app/ --dry-run"));
-        (await RunAsync("del --prefix app/")).AssertExit(0, "deleted 12, revision 3\n", "kvctl: to undo this: kvctl undo 3\n");
+        (await RunAsync("del --prefix app/")).AssertExit(
+            0,
+            "deleted 12, revision 3\n",
+            "kvctl: to undo this: kvctl undo 3\n"
+        );
         await _client.PutAsync("app/later", "kept");
 
         string log = await OkAsync("log --min-deletes 2");
@@ -68,7 +74,10 @@ public sealed class UndoTests : IAsyncLifetime
     {
         await OkAsync("put theirs v");
 
-        (await RunAsync("undo 2")).AssertReports(2, $"Undo revision 2 in the cluster at {_cluster.Nodes[0].Endpoint.Authority}?");
+        (await RunAsync("undo 2")).AssertReports(
+            2,
+            $"Undo revision 2 in the cluster at {_cluster.Nodes[0].Endpoint.Authority}?"
+        );
 
         Assert.Equal("v", await OkAsync("get theirs"));
     }
@@ -87,9 +96,15 @@ public sealed class UndoTests : IAsyncLifetime
     [Theory]
     [InlineData("quotaBytes", "1000000", "historyPercent")]
     [InlineData("requestCostMax", "100", "requestCostMax")]
-    public async Task Delete_TooLargeToBeUndone_SaysSoFirstThroughAFollowerAndToAnyUser(string setting, string value, string advice)
+    public async Task Delete_TooLargeToBeUndone_SaysSoFirstThroughAFollowerAndToAnyUser(
+        string setting,
+        string value,
+        string advice
+    )
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new RaftStoreTestClusterOptions { UseAuthentication = true });
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(
+            new RaftStoreTestClusterOptions { UseAuthentication = true }
+        );
         using RaftStoreClient root = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
         await cluster.AddUserAsync("ada", "a long password", ["u/"]);
         await root.Maintenance.ChangeSettingsAsync(new Dictionary<string, string> { [setting] = value });
@@ -102,13 +117,19 @@ public sealed class UndoTests : IAsyncLifetime
         Assert.Equal((0, 1, 2), (dryRun.Code, declined.Code, await root.CountAsync(KeyRange.All)));
         Shell.Ran deleted = await DeleteAsync(isTerminal: true, "--yes");
 
-        Assert.All([dryRun, declined, deleted], ran => Assert.Matches($"(?s)too large to be undone.*{advice}", ran.Error));
+        Assert.All([dryRun, declined, deleted], ran =>
+            Assert.Matches($"(?s)too large to be undone.*{advice}", ran.Error)
+        );
         Assert.DoesNotContain("kvctl undo", deleted.Error);
         Assert.Equal((0, 0), (deleted.Code, await root.CountAsync(KeyRange.All)));
 
-        Task<Shell.Ran> DeleteAsync(bool isTerminal, params string[] more) => Shell.RunAsync(
-            ["del", "--prefix", "u/", "--user", "ada", "--timeout", "80s", "--endpoints", $"{follower}", .. more],
-            "n\n"u8.ToArray(), isTerminal, variable => variable == "KVCTL_PASSWORD" ? "a long password" : null);
+        Task<Shell.Ran> DeleteAsync(bool isTerminal, params string[] more) =>
+            Shell.RunAsync(
+                ["del", "--prefix", "u/", "--user", "ada", "--timeout", "80s", "--endpoints", $"{follower}", .. more],
+                "n\n"u8.ToArray(),
+                isTerminal,
+                variable => variable == "KVCTL_PASSWORD" ? "a long password" : null
+            );
     }
 
     [Fact]
@@ -132,9 +153,15 @@ public sealed class UndoTests : IAsyncLifetime
         (await RunAsync("edit tmp/")).AssertReports(1, "kvctl list tmp/");
         (await RunAsync("del tmp")).AssertReports(1, "kvctl del --prefix tmp --dry-run");
         (await RunAsync("history tmp/")).AssertReports(1, "kvctl log tmp/");
-        (await Shell.RunUntilAsync([_cluster.Nodes[0].Endpoint], "prefix", "watch", "tmp/")).AssertReports(0, "kvctl watch --prefix tmp/");
+        (await Shell.RunUntilAsync([_cluster.Nodes[0].Endpoint], "prefix", "watch", "tmp/")).AssertReports(
+            0,
+            "kvctl watch --prefix tmp/"
+        );
         (await RunAsync("get other")).AssertExit(1, "", "kvctl: no such key: other\n");
-        (await RunAsync("put tmp/a -")).AssertReports(0, "the input was empty, so the value is now empty; to undo this: kvctl undo 3");
+        (await RunAsync("put tmp/a -")).AssertReports(
+            0,
+            "the input was empty, so the value is now empty; to undo this: kvctl undo 3"
+        );
     }
 
     [Fact]
@@ -143,7 +170,15 @@ public sealed class UndoTests : IAsyncLifetime
         await OkAsync("put k 1");
         await OkAsync("put k 2");
 
-        foreach (string line in new[] { "compact 3", "settings set historyPercent=0", "settings set historyAge=1s", "settings set quotaBytes=1MiB" })
+        foreach (
+            string line in new[]
+            {
+                "compact 3",
+                "settings set historyPercent=0",
+                "settings set historyAge=1s",
+                "settings set quotaBytes=1MiB",
+            }
+        )
         {
             (await RunAsync(line, "n\n", isTerminal: true)).AssertReports(1, "[y/N]");
         }
@@ -162,7 +197,13 @@ public sealed class UndoTests : IAsyncLifetime
     [InlineData("[1]", "echo [1,] >", "y\n", 0, "[1,]")]
     [InlineData("[1,]", "echo [2,] >", "", 0, "[2,]")]
     [InlineData("a\0", "echo red >", "", 2, "a\0")]
-    public async Task Edit_SavesWhatTheEditorLeaves_AndKeepsTheLease(string before, string editor, string answer, int code, string after)
+    public async Task Edit_SavesWhatTheEditorLeaves_AndKeepsTheLease(
+        string before,
+        string editor,
+        string answer,
+        int code,
+        string after
+    )
     {
         await _client.PutAsync("k", before, new PutOptions { Ttl = TimeSpan.FromHours(1) });
         long lease = (await _client.GetAsync("k"))!.Lease;
@@ -184,7 +225,11 @@ public sealed class UndoTests : IAsyncLifetime
         await OkAsync("put k [1]");
 
         // The editor stays open until the file is deleted.
-        Task<Shell.Ran> editing = RunAsync("edit k", answer, editor: $"echo open >{gate}; while [ -e {gate} ]; do sleep 0.02; done; printf '{text}' >");
+        Task<Shell.Ran> editing = RunAsync(
+            "edit k",
+            answer,
+            editor: $"echo open >{gate}; while [ -e {gate} ]; do sleep 0.02; done; printf '{text}' >"
+        );
         await Eventually.HoldsAsync("the editor is open", () => new FileInfo(gate).Length > 0);
         await OkAsync("put k theirs");
         File.Delete(gate);
@@ -200,25 +245,51 @@ public sealed class UndoTests : IAsyncLifetime
     [Theory]
     [InlineData("kill -INT $PPID; sleep 3; echo new >", 0, "new")]
     [InlineData("exec >/dev/null 2>&1; kill -TERM $PPID; while [ -e \"$1\" ]; do sleep 0.1; done; :", 4, "old")]
-    public async Task Edit_SignalWhileTheEditorIsOpen_IgnoresCtrlCAndEndsAtOnceOnSigterm(string editor, int code, string value)
+    public async Task Edit_SignalWhileTheEditorIsOpen_IgnoresCtrlCAndEndsAtOnceOnSigterm(
+        string editor,
+        int code,
+        string value
+    )
     {
         using TempDirectory drafts = new();
         await OkAsync("put k old");
         string[] environment = [$"TMPDIR={drafts.PathOf("")}", "VISUAL=", $"EDITOR={editor}"];
-        string[] edit = [.. ServerProgram.KvctlCommand, "edit", "k", "--timeout", "80s", "--endpoints", $"{_cluster.Nodes[0].Endpoint}"];
+        string[] edit =
+        [
+            .. ServerProgram.KvctlCommand,
+            "edit",
+            "k",
+            "--timeout",
+            "80s",
+            "--endpoints",
+            $"{_cluster.Nodes[0].Endpoint}",
+        ];
 
         using ServerProcess kvctl = ServerProcess.StartProgram(["env", .. environment, .. edit]);
 
         Assert.Equal(code, await kvctl.ExitCodeAsync());
         Assert.Equal(value, await OkAsync("get k"));
-        Assert.Equal(code != 0, Directory.GetFiles(drafts.PathOf(""), "value.txt", SearchOption.AllDirectories).Length > 0);
+        Assert.Equal(
+            code != 0,
+            Directory.GetFiles(drafts.PathOf(""), "value.txt", SearchOption.AllDirectories).Length > 0
+        );
     }
 
     [Fact]
     public async Task Locks_HolderAndWaiter_AreNamed()
     {
-        await using ILockHandle held = (await _client.Locks.TryAcquireAsync("job", TimeSpan.Zero, new() { Owner = "ada", Ttl = TimeSpan.FromHours(1) }))!;
-        Task<ILockHandle?> waiting = _client.Locks.TryAcquireAsync("job", Eventually.Deadline, new() { Owner = "bob", Ttl = TimeSpan.FromHours(1) });
+        await using ILockHandle held = (
+            await _client.Locks.TryAcquireAsync(
+                "job",
+                TimeSpan.Zero,
+                new() { Owner = "ada", Ttl = TimeSpan.FromHours(1) }
+            )
+        )!;
+        Task<ILockHandle?> waiting = _client.Locks.TryAcquireAsync(
+            "job",
+            Eventually.Deadline,
+            new() { Owner = "bob", Ttl = TimeSpan.FromHours(1) }
+        );
         await Eventually.HoldsAsync("bob waits", async () => await _client.CountAsync(KeyRange.All) == 2);
 
         Assert.Matches($@"job +holder +ada .* {held.Lease} .*\n +job +waiter +bob ", await OkAsync("locks"));
@@ -235,7 +306,10 @@ public sealed class UndoTests : IAsyncLifetime
     [InlineData("semaphores/pool/job", "holder")]
     public async Task Locks_PlaceInTheQueueOfASemaphore_IsNotCalledAHolder(string name, string state)
     {
-        await using ILockHandle held = await _client.Locks.AcquireAsync(name, new LockOptions { Owner = "ada", Ttl = TimeSpan.FromHours(1) });
+        await using ILockHandle held = await _client.Locks.AcquireAsync(
+            name,
+            new LockOptions { Owner = "ada", Ttl = TimeSpan.FromHours(1) }
+        );
 
         Assert.Matches($"{name} +{state} +ada ", await OkAsync("locks"));
     }
@@ -263,14 +337,18 @@ public sealed class UndoTests : IAsyncLifetime
     public async Task Election_CandidateMayNotReadTheKey_IsRefused()
     {
         await OkAsync("put billing data");
-        await _client.Auth.PutRoleAsync(new() { Name = "writer", Permissions = [new(Prefix: "billing") { Access = "write" }] });
+        await _client.Auth.PutRoleAsync(
+            new() { Name = "writer", Permissions = [new(Prefix: "billing") { Access = "write" }] }
+        );
         await _client.Auth.PutUserAsync("root", "secret", ["root"]);
         await _client.Auth.PutUserAsync("ada", "secret", ["writer"]);
         await _client.Auth.SwitchAsync(isOn: true);
         await using RaftStoreClient ada = new($"{_cluster.ConnectionString};User=ada;Password=secret;Timeout=2m");
         await using RaftStoreClient root = new($"{_cluster.ConnectionString};User=root;Password=secret;Timeout=2m");
 
-        RaftStoreException refusal = await Assert.ThrowsAsync<RaftStoreException>(() => ada.Elections.CampaignAsync("billing", "me"));
+        RaftStoreException refusal = await Assert.ThrowsAsync<RaftStoreException>(() =>
+            ada.Elections.CampaignAsync("billing", "me")
+        );
 
         Assert.Equal(RaftStoreErrorCode.Forbidden, refusal.Code);
         Assert.Equal("data", (await root.GetAsync("billing"))!.Value);
@@ -294,7 +372,11 @@ public sealed class UndoTests : IAsyncLifetime
         return ran.Text;
     }
 
-    private Task<Shell.Ran> RunAsync(string line, string input = "", bool isTerminal = false, string? editor = null) => Shell.RunAsync(
-        [.. line.Split(' '), "--timeout", "80s", "--endpoints", $"{_cluster.Nodes[0].Endpoint}"], Encoding.UTF8.GetBytes(input), isTerminal,
-        variable => variable == "EDITOR" ? editor : null);
+    private Task<Shell.Ran> RunAsync(string line, string input = "", bool isTerminal = false, string? editor = null) =>
+        Shell.RunAsync(
+            [.. line.Split(' '), "--timeout", "80s", "--endpoints", $"{_cluster.Nodes[0].Endpoint}"],
+            Encoding.UTF8.GetBytes(input),
+            isTerminal,
+            variable => variable == "EDITOR" ? editor : null
+        );
 }

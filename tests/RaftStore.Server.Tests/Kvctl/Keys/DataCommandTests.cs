@@ -24,7 +24,12 @@ public sealed class DataCommandTests
     {
         using var server = new ScriptedServer(Reply.Value("red \u001b[31m\tx\ny\u007f\u202e", 5));
 
-        Shell.Ran ran = await Shell.RunAsync(["get", "k", "--endpoints", server.Endpoint.ToString()], [], isTerminal: true, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["get", "k", "--endpoints", server.Endpoint.ToString()],
+            [],
+            isTerminal: true,
+            _ => null
+        );
 
         Assert.Equal("red \\u{1b}[31m\tx\ny\\u{7f}\\u{202e}\n", ran.Text);
     }
@@ -32,15 +37,33 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Get_Json_IsTheItem()
     {
-        using var server = new ScriptedServer(Reply.Value("grüße", 5, "RaftStore-Node: n2", "RaftStore-Staleness-Ms: 40"));
+        using var server = new ScriptedServer(
+            Reply.Value("grüße", 5, "RaftStore-Node: n2", "RaftStore-Staleness-Ms: 40")
+        );
 
-        Shell.Ran ran = await Shell.RunAsync(server, "get", "k/ü", "-o", "json", "--consistency", "stale", "--min-revision", "7", "--max-staleness", "2s");
+        Shell.Ran ran = await Shell.RunAsync(
+            server,
+            "get",
+            "k/ü",
+            "-o",
+            "json",
+            "--consistency",
+            "stale",
+            "--min-revision",
+            "7",
+            "--max-staleness",
+            "2s"
+        );
 
-        Assert.Equal("/v1/kv/k/%C3%BC?consistency=stale&min_revision=7&max_staleness=2000ms", server.Requests[0].Target);
+        Assert.Equal(
+            "/v1/kv/k/%C3%BC?consistency=stale&min_revision=7&max_staleness=2000ms",
+            server.Requests[0].Target
+        );
         Assert.Equal(
             """{"key":"k/ü","value":"grüße","encoding":"utf8","createRevision":1,"modRevision":5,"version":2,"revision":9,"node":"n2","stalenessMs":40,"""
                 + "\"author\":\"unknown\",\"authorKind\":\"unknown\"}\n",
-            ran.Text);
+            ran.Text
+        );
     }
 
     [Fact]
@@ -73,7 +96,10 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "put", "greeting", "hello");
 
         ran.AssertExit(0, "revision 7, version 3\n", "");
-        Assert.Equal(("PUT", "/v1/kv/greeting", "hello"), (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText));
+        Assert.Equal(
+            ("PUT", "/v1/kv/greeting", "hello"),
+            (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText)
+        );
     }
 
     [Theory]
@@ -100,8 +126,9 @@ public sealed class DataCommandTests
     {
         using var server = new ScriptedServer(Reply.Json(200, Written));
 
-        Shell.Ran ran = await Shell.RunAsync(["put", "--", "--key", "--help"], [], false, name => name == "KVCTL_ENDPOINTS"
-            ? server.Endpoint.ToString() : null);
+        Shell.Ran ran = await Shell.RunAsync(["put", "--", "--key", "--help"], [], false, name =>
+            name == "KVCTL_ENDPOINTS" ? server.Endpoint.ToString() : null
+        );
 
         Assert.Equal((0, "/v1/kv/--key", "--help"), (ran.Code, server.Requests[0].Target, server.Requests[0].BodyText));
     }
@@ -113,7 +140,12 @@ public sealed class DataCommandTests
         new Random(3).NextBytes(bytes);
         using var server = new ScriptedServer(Reply.Json(200, Written));
 
-        Shell.Ran ran = await Shell.RunAsync(["put", "k", "-", "--endpoints", server.Endpoint.ToString()], bytes, false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["put", "k", "-", "--endpoints", server.Endpoint.ToString()],
+            bytes,
+            false,
+            _ => null
+        );
 
         Assert.Equal(0, ran.Code);
         Assert.Equal(bytes, server.Requests[0].Body);
@@ -124,7 +156,12 @@ public sealed class DataCommandTests
     {
         using var server = new ScriptedServer(Reply.Json(200, Written));
 
-        Shell.Ran ran = await Shell.RunAsync(["put", "k", "-", "--endpoints", server.Endpoint.ToString()], new byte[(16 * 1024 * 1024) + 1], false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["put", "k", "-", "--endpoints", server.Endpoint.ToString()],
+            new byte[(16 * 1024 * 1024) + 1],
+            false,
+            _ => null
+        );
 
         Assert.Equal(2, ran.Code);
         Assert.Empty(server.Requests);
@@ -133,10 +170,15 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_Prev_PrintsWhatWasReplaced()
     {
-        using var server = new ScriptedServer((_, before) => Reply.Json(
-            200,
-            before == 0 ? """{"revision":7,"version":3,"prev":{"key":"aw==","value":"b2xk","createRevision":1,"modRevision":5,"version":2}}"""
-                : """{"revision":7,"version":1,"prev":null}"""));
+        using var server = new ScriptedServer(
+            (_, before) =>
+                Reply.Json(
+                    200,
+                    before == 0
+                        ? """{"revision":7,"version":3,"prev":{"key":"aw==","value":"b2xk","createRevision":1,"modRevision":5,"version":2}}"""
+                        : """{"revision":7,"version":1,"prev":null}"""
+                )
+        );
 
         Shell.Ran replaced = await Shell.RunAsync(server, "put", "k", "v", "--prev");
         Shell.Ran created = await Shell.RunAsync(server, "put", "k", "v", "--prev", "-o", "json");
@@ -156,7 +198,10 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", option);
 
         ran.AssertExit(3, "");
-        Assert.Equal("kvctl: not applied: the condition does not hold (the key is at revision 20)", ran.Error.TrimEnd());
+        Assert.Equal(
+            "kvctl: not applied: the condition does not hold (the key is at revision 20)",
+            ran.Error.TrimEnd()
+        );
         Assert.Equal(value, server.Requests[0].Headers[header]);
     }
 
@@ -164,7 +209,9 @@ public sealed class DataCommandTests
     public async Task Del_OneKey_SaysHowMany()
     {
         using var server = new ScriptedServer(
-            (_, before) => Reply.Json(200, before == 0 ? """{"revision":8,"deleted":1}""" : """{"revision":8,"deleted":0}"""));
+            (_, before) =>
+                Reply.Json(200, before == 0 ? """{"revision":8,"deleted":1}""" : """{"revision":8,"deleted":0}""")
+        );
 
         Shell.Ran there = await Shell.RunAsync(server, "del", "k");
         Shell.Ran gone = await Shell.RunAsync(server, "del", "k");
@@ -180,8 +227,11 @@ public sealed class DataCommandTests
     [InlineData(410, "compacted")]
     public async Task Del_PrefixThatCannotBePreviewed_WarnsAndPromisesNoUndo(int status, string type)
     {
-        using var server = new ScriptedServer(
-            request => request.Method == "GET" ? Reply.Problem(status, type, null) : Reply.Json(200, """{"revision":8,"deleted":2}"""));
+        using var server = new ScriptedServer(request =>
+            request.Method == "GET"
+                ? Reply.Problem(status, type, null)
+                : Reply.Json(200, """{"revision":8,"deleted":2}""")
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/");
 
@@ -212,7 +262,9 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Remove_RefusedWithAnApiFlag_NamesTheOptionOfKvctl()
     {
-        using var server = new ScriptedServer(Reply.Json(409, """{"detail":"Too few would answer; ?force=true insists.","outcome":"not-applied"}"""));
+        using var server = new ScriptedServer(
+            Reply.Json(409, """{"detail":"Too few would answer; ?force=true insists.","outcome":"not-applied"}""")
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "remove", "n2");
 
@@ -221,16 +273,20 @@ public sealed class DataCommandTests
 
     // Defect: with two of three nodes down, the only advice was to try again.
     [Fact]
-    public Task Put_NoMajority_PointsToStatus() => ShortRuns.RepeatAsync(async time =>
-    {
-        const string Detail = "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again.";
-        using var server = new ScriptedServer(_ => Reply.Json(503, $$"""{"detail":"{{Detail}}","outcome":"not-applied"}"""));
+    public Task Put_NoMajority_PointsToStatus() =>
+        ShortRuns.RepeatAsync(async time =>
+        {
+            const string Detail =
+                "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again.";
+            using var server = new ScriptedServer(_ =>
+                Reply.Json(503, $$"""{"detail":"{{Detail}}","outcome":"not-applied"}""")
+            );
 
-        Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "--timeout", ShortRuns.Text(time * 5));
+            Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "--timeout", ShortRuns.Text(time * 5));
 
-        // On a busy machine, the time may end before the response arrives.
-        return ran.Error.Contains("cannot be reached (see kvctl status). Try again.");
-    });
+            // On a busy machine, the time may end before the response arrives.
+            return ran.Error.Contains("cannot be reached (see kvctl status). Try again.");
+        });
 
     [Fact]
     public async Task Compact_Twice_ExitsWith0()
@@ -278,7 +334,8 @@ public sealed class DataCommandTests
         Assert.Equal(4, ran.Code);
         Assert.Equal(
             $"kvctl: put: not applied. {endpoint.Authority} refused the connection. Is the cluster up, and are these its addresses (--endpoints)?",
-            ran.Error.TrimEnd());
+            ran.Error.TrimEnd()
+        );
     }
 
     [Fact]
@@ -300,9 +357,10 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "-o", "json");
 
         JsonElement json = JsonElement.Parse(ran.Error);
-        Assert.Equal(("unknown", 504, "urn:raftstore:error:timed-out", "n2"), (
-            json.Text("outcome"), json.GetProperty("status").GetInt32(), json.Text("type"),
-                json.Text("leader")));
+        Assert.Equal(
+            ("unknown", 504, "urn:raftstore:error:timed-out", "n2"),
+            (json.Text("outcome"), json.GetProperty("status").GetInt32(), json.Text("type"), json.Text("leader"))
+        );
         ran.AssertExit(5, "");
     }
 

@@ -17,24 +17,34 @@ public sealed class GetCommandTests
                 never.Wait(TimeSpan.FromSeconds(30));
             }
 
-            return Reply.Json(200, """{"id":"1","name":"n1","phase":"running","role":"leader","term":1,"leader":"n1","revision":12,"members":[]}""");
+            return Reply.Json(
+                200,
+                """{"id":"1","name":"n1","phase":"running","role":"leader","term":1,"leader":"n1","revision":12,"members":[]}"""
+            );
         });
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--min-revision", "99999", "--timeout", "1s");
         never.Set();
 
-        Assert.Equal((4, "kvctl: get: the store did not reach revision 99999 within 1s: it is at 12"), (ran.Code, ran.Error.TrimEnd()));
+        Assert.Equal(
+            (4, "kvctl: get: the store did not reach revision 99999 within 1s: it is at 12"),
+            (ran.Code, ran.Error.TrimEnd())
+        );
     }
 
     [Fact]
     public async Task Get_OtherClusterThanNamed_NamesBoth()
     {
-        using var server = new ScriptedServer(Reply.Problem(421, "wrong-cluster", null, "RaftStore-Cluster: 000000000000000b"));
+        using var server = new ScriptedServer(
+            Reply.Problem(421, "wrong-cluster", null, "RaftStore-Cluster: 000000000000000b")
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--cluster-id", "000000000000000a");
 
         Assert.Equal(2, ran.Code);
-        Assert.StartsWith($"kvctl: get: {server.Endpoint.Authority} is in cluster 000000000000000b, not 000000000000000a. Correct --endpoints or --cluster-id.",
-            ran.Error.TrimEnd());
+        Assert.StartsWith(
+            $"kvctl: get: {server.Endpoint.Authority} is in cluster 000000000000000b, not 000000000000000a. Correct --endpoints or --cluster-id.",
+            ran.Error.TrimEnd()
+        );
     }
 }

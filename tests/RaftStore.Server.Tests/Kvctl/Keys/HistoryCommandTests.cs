@@ -19,8 +19,16 @@ public sealed class HistoryCommandTests
 
         ran.AssertExit(0, Three + Deleted + Two + "2\t2\tone\tunknown\tunknown\n", "");
         Assert.Equal(
-            ["/v1/kv/k", "/v1/kv/k?revision=7", "/v1/changes?key=k&since=4&until=5", "/v1/kv/k?revision=4", "/v1/kv/k?revision=2", "/v1/kv/k?revision=1"],
-            server.Requests.Select(request => request.Target.Split("&limit")[0]));
+            [
+                "/v1/kv/k",
+                "/v1/kv/k?revision=7",
+                "/v1/changes?key=k&since=4&until=5",
+                "/v1/kv/k?revision=4",
+                "/v1/kv/k?revision=2",
+                "/v1/kv/k?revision=1",
+            ],
+            server.Requests.Select(request => request.Target.Split("&limit")[0])
+        );
     }
 
     [Fact]
@@ -54,9 +62,11 @@ public sealed class HistoryCommandTests
 
         Assert.Equal(
             """{"versions":[{"key":"k","value":"three\n","encoding":"utf8","createRevision":1,"modRevision":8,"version":2,"time":"2020-01-01T00:00:08.000Z","author":"ci","authorKind":"token"},"""
-            + """{"modRevision":5,"deleted":true,"time":"2020-01-01T00:00:05.000Z","author":"ada","authorKind":"user"},"""
-            + """{"key":"k","value":"two","encoding":"utf8","createRevision":1,"modRevision":3,"version":2,"author":"unknown","authorKind":"unknown"}],"compacted":true}""" + "\n",
-            ran.Text);
+                + """{"modRevision":5,"deleted":true,"time":"2020-01-01T00:00:05.000Z","author":"ada","authorKind":"user"},"""
+                + """{"key":"k","value":"two","encoding":"utf8","createRevision":1,"modRevision":3,"version":2,"author":"unknown","authorKind":"unknown"}],"compacted":true}"""
+                + "\n",
+            ran.Text
+        );
     }
 
     [Fact]
@@ -89,7 +99,10 @@ public sealed class HistoryCommandTests
 
         text.AssertExit(0, "revisions 5 to 9 can be read\n");
         Assert.Equal("""{"revision":9,"compactedRevision":5}""" + "\n", json.Text);
-        Assert.Equal(("POST", "/v1/compact", """{"revision":5}"""), (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText));
+        Assert.Equal(
+            ("POST", "/v1/compact", """{"revision":5}"""),
+            (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText)
+        );
         Assert.Equal("application/json", server.Requests[0].Headers["Content-Type"]);
     }
 
@@ -109,18 +122,20 @@ public sealed class HistoryCommandTests
     [Fact]
     public async Task GetAndList_Revision_IsInTheRequest()
     {
-        using var server = new ScriptedServer(request => request.Target.Contains("count_only")
-            ? Reply.Json(200, """{"revision":4,"count":2}""")
-            : request.Target.StartsWith("/v1/kv?")
-                ? Reply.Lines()
-                : Reply.Value("then", 3));
+        using var server = new ScriptedServer(request =>
+            request.Target.Contains("count_only") ? Reply.Json(200, """{"revision":4,"count":2}""")
+            : request.Target.StartsWith("/v1/kv?") ? Reply.Lines()
+            : Reply.Value("then", 3)
+        );
 
         Assert.Equal("then", (await Shell.RunAsync(server, "get", "k", "--revision", "4")).Text);
         Assert.Equal(0, (await Shell.RunAsync(server, "list", "p", "--revision", "4")).Code);
         Assert.Equal("2\n", (await Shell.RunAsync(server, "list", "--revision", "4", "--count")).Text);
 
-        Assert.Equal(["/v1/kv/k?revision=4", "/v1/kv?prefix=p&revision=4", "/v1/kv?count_only=true&revision=4"],
-            server.Requests.Select(request => request.Target));
+        Assert.Equal(
+            ["/v1/kv/k?revision=4", "/v1/kv?prefix=p&revision=4", "/v1/kv?count_only=true&revision=4"],
+            server.Requests.Select(request => request.Target)
+        );
     }
 
     [Theory]
@@ -130,14 +145,19 @@ public sealed class HistoryCommandTests
     [InlineData("compact 10m", """/v1/compact{"revision":4}""")]
     public async Task Command_Age_IsResolvedByThisMachinesClock(string line, string last)
     {
-        using var server = new ScriptedServer(request => request.Target.Split("limit=")[^1] == "1" ? Reply.Json(200, """{"revision":9,"count":0}""")
+        using var server = new ScriptedServer(request =>
+            request.Target.Split("limit=")[^1] == "1" ? Reply.Json(200, """{"revision":9,"count":0}""")
             : request.Target.StartsWith("/v1/revision") ? Reply.Json(200, """{"revision":4,"compactedRevision":0}""")
-            : Reply.Problem(403, "forbidden", "not-applied"));
+            : Reply.Problem(403, "forbidden", "not-applied")
+        );
         DateTimeOffset before = DateTimeOffset.UtcNow.AddMilliseconds(-1);
 
         await Shell.RunAsync(server, line.Split(' '));
 
-        DateTimeOffset sent = DateTimeOffset.Parse(server.Requests[0].Target["/v1/revision?at=".Length..], CultureInfo.InvariantCulture);
+        DateTimeOffset sent = DateTimeOffset.Parse(
+            server.Requests[0].Target["/v1/revision?at=".Length..],
+            CultureInfo.InvariantCulture
+        );
         Assert.InRange(sent.AddMinutes(10), before, DateTimeOffset.UtcNow);
 
         // The lookup for the prefix hint runs beside a watch, so either may arrive first.
@@ -150,8 +170,12 @@ public sealed class HistoryCommandTests
     [InlineData("2020-01-01T00:00:00Z", false)]
     public async Task Get_NextChangeIsDatedInTheFuture_SaysThatTimesAreInDoubt(string next, bool isInDoubt)
     {
-        using var server = new ScriptedServer((_, before) =>
-            before == 0 ? Reply.Json(200, $$"""{"revision":4,"compactedRevision":0,"nextChangeTime":"{{next}}"}""") : Reply.Value("then", 3));
+        using var server = new ScriptedServer(
+            (_, before) =>
+                before == 0
+                    ? Reply.Json(200, $$"""{"revision":4,"compactedRevision":0,"nextChangeTime":"{{next}}"}""")
+                    : Reply.Value("then", 3)
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--at", "2019-01-01T00:00:00Z");
 
@@ -167,20 +191,28 @@ public sealed class HistoryCommandTests
     }
 
     // A key that was created at 2, changed at 3, deleted at 5 and created again at 8.
-    private static ScriptedServer Past(long compacted = 0) => new(request =>
-    {
-        int at = request.Target.IndexOf("revision=");
-        long revision = at < 0 ? 9 : long.Parse(request.Target[(at + 9)..].Split('&')[0]);
-        return revision switch
+    private static ScriptedServer Past(long compacted = 0) =>
+        new(request =>
         {
-            _ when request.Target.StartsWith("/v1/changes") => Reply.Json(200,
-                """{"since":4,"revisions":[{"revision":5,"author":"ada","authorKind":"user","puts":0,"deletes":1,"changes":[],"time":"2020-01-01T00:00:05Z"}]}"""),
-            _ when revision < compacted - 1 => Reply.Problem(410, "compacted", null),
-            >= 8 => Reply.Value("three\n", 8, "RaftStore-Time: 2020-01-01T00:00:08.000Z", "RaftStore-Author: token:ci"),
-            >= 5 => Reply.NotFound("RaftStore-Deleted-Revision: 5"),
-            >= 3 => Reply.Value("two", 3),
-            2 => Reply.Value("one", 2),
-            _ => Reply.NotFound(),
-        };
-    });
+            int at = request.Target.IndexOf("revision=");
+            long revision = at < 0 ? 9 : long.Parse(request.Target[(at + 9)..].Split('&')[0]);
+            return revision switch
+            {
+                _ when request.Target.StartsWith("/v1/changes") => Reply.Json(
+                    200,
+                    """{"since":4,"revisions":[{"revision":5,"author":"ada","authorKind":"user","puts":0,"deletes":1,"changes":[],"time":"2020-01-01T00:00:05Z"}]}"""
+                ),
+                _ when revision < compacted - 1 => Reply.Problem(410, "compacted", null),
+                >= 8 => Reply.Value(
+                    "three\n",
+                    8,
+                    "RaftStore-Time: 2020-01-01T00:00:08.000Z",
+                    "RaftStore-Author: token:ci"
+                ),
+                >= 5 => Reply.NotFound("RaftStore-Deleted-Revision: 5"),
+                >= 3 => Reply.Value("two", 3),
+                2 => Reply.Value("one", 2),
+                _ => Reply.NotFound(),
+            };
+        });
 }

@@ -89,7 +89,9 @@ public sealed class ListCommandTests
     [Fact]
     public async Task List_RevisionCompactedMidway_ExitsWith4()
     {
-        using var server = new ScriptedServer(_ => Reply.Lines(Items[0], """{"error":{"type":"urn:raftstore:error:compacted","title":"T","status":410}}"""));
+        using var server = new ScriptedServer(_ =>
+            Reply.Lines(Items[0], """{"error":{"type":"urn:raftstore:error:compacted","title":"T","status":410}}""")
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "list", "--keys-only");
 
@@ -102,7 +104,9 @@ public sealed class ListCommandTests
     public async Task List_ConnectionBreaksWithinALine_ContinuesAtTheSameRevision(string line, string resumed)
     {
         Reply whole = Reply.Lines(Items[..2]);
-        using var server = new ScriptedServer((_, before) => before == 0 ? whole.CutAt(whole.Bytes.Length - 5) : Reply.Lines(Items[1..]));
+        using var server = new ScriptedServer(
+            (_, before) => before == 0 ? whole.CutAt(whole.Bytes.Length - 5) : Reply.Lines(Items[1..])
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
 

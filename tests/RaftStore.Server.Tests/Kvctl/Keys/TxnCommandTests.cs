@@ -18,10 +18,15 @@ public sealed class TxnCommandTests
         using var server = new ScriptedServer(_ => Reply.Json(200, response));
 
         Shell.Ran ran = await Shell.RunAsync(
-            ["txn", "-", "--endpoints", server.Endpoint.ToString()], Encoding.UTF8.GetBytes(Transaction));
+            ["txn", "-", "--endpoints", server.Endpoint.ToString()],
+            Encoding.UTF8.GetBytes(Transaction)
+        );
 
         ran.AssertExit(code, response + "\n", "");
-        Assert.Equal(("POST", "/v1/txn", Transaction), (server.Requests[^1].Method, server.Requests[^1].Target, server.Requests[^1].BodyText));
+        Assert.Equal(
+            ("POST", "/v1/txn", Transaction),
+            (server.Requests[^1].Method, server.Requests[^1].Target, server.Requests[^1].BodyText)
+        );
     }
 
     [Fact]
@@ -36,7 +41,10 @@ public sealed class TxnCommandTests
 
         await File.WriteAllTextAsync(path, "{\"success\":\n[}");
         Shell.Ran broken = await Shell.RunAsync(server, "txn", path);
-        Assert.Equal((2, $"kvctl: '{path}' is not JSON in line 2, at byte 2; see kvctl txn --help\n"), (broken.Code, broken.Error));
+        Assert.Equal(
+            (2, $"kvctl: '{path}' is not JSON in line 2, at byte 2; see kvctl txn --help\n"),
+            (broken.Code, broken.Error)
+        );
 
         Directory.Delete(Path.GetDirectoryName(path)!, recursive: true);
         Shell.Ran missing = await Shell.RunAsync(server, "txn", path);

@@ -23,13 +23,19 @@ public sealed class WatchCommandTests
 
     [Theory]
     [InlineData("text", "5\tput\ta\t1\\n\n5\tdelete\tb\n")]
-    [InlineData("json", """{"revision":5,"events":[{"type":"put","item":{"key":"a","value":"1\n","encoding":"utf8","createRevision":5,"modRevision":5,"version":1}},"""
-        + """{"type":"delete","item":{"key":"b","encoding":"utf8","createRevision":0,"modRevision":5,"version":0}}]}""" + "\n")]
+    [InlineData(
+        "json",
+        """{"revision":5,"events":[{"type":"put","item":{"key":"a","value":"1\n","encoding":"utf8","createRevision":5,"modRevision":5,"version":1}},"""
+            + """{"type":"delete","item":{"key":"b","encoding":"utf8","createRevision":0,"modRevision":5,"version":0}}]}"""
+            + "\n"
+    )]
     public async Task Watch_Changes_ArePrintedUntilHistoryIsGone(string format, string printed)
     {
-        using var server = new ScriptedServer(request => request.Target.StartsWith("/v1/kv")
-            ? Reply.Json(200, """{"revision":4,"count":0,"more":false,"items":[]}""")
-            : Reply.Binary(Encoding.UTF8.GetBytes(Events.ReplaceLineEndings("\n"))));
+        using var server = new ScriptedServer(request =>
+            request.Target.StartsWith("/v1/kv")
+                ? Reply.Json(200, """{"revision":4,"count":0,"more":false,"items":[]}""")
+                : Reply.Binary(Encoding.UTF8.GetBytes(Events.ReplaceLineEndings("\n")))
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "watch", "--prefix", "a", "--from-revision", "5", "-o", format);
 

@@ -7,15 +7,23 @@ public sealed class LeaseCommandTests
 {
     [Theory]
     [InlineData("lease grant 30s", "POST /v1/leases", "5120\n")]
-    [InlineData("lease grant 30s --id 5120 -o json", "POST /v1/leases", "{\"id\":\"5120\",\"ttlMs\":30000,\"remainingMs\":21500,\"keys\":[\"YQ==\"]}\n")]
+    [InlineData(
+        "lease grant 30s --id 5120 -o json",
+        "POST /v1/leases",
+        "{\"id\":\"5120\",\"ttlMs\":30000,\"remainingMs\":21500,\"keys\":[\"YQ==\"]}\n"
+    )]
     [InlineData("lease keepalive 5120 --once", "POST /v1/leases/5120/keepalive", "lease 5120 renewed, lives for 30s\n")]
     [InlineData("lease get 5120", "GET /v1/leases/5120?keys=true", "ttl 30s, remaining 21s\na\n")]
     [InlineData("lease revoke 0x1400", "DELETE /v1/leases/5120", "lease 5120 ended, 1 key deleted\n")]
     [InlineData("lease revoke 5120", "DELETE /v1/leases/5120", "lease 5120 ended, 1 key deleted\n")]
     public async Task Lease_Command_SendsItsRequestAndPrintsTheResponse(string line, string request, string printed)
     {
-        using var server = new ScriptedServer(Reply.Json(200,
-            """{"id":"5120","ttl":"30s","remaining":"21500ms","keys":["YQ=="],"revision":7,"deleted":1}"""));
+        using var server = new ScriptedServer(
+            Reply.Json(
+                200,
+                """{"id":"5120","ttl":"30s","remaining":"21500ms","keys":["YQ=="],"revision":7,"deleted":1}"""
+            )
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
 

@@ -3,11 +3,18 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.LocalCluster;
 
-/// <summary><c>kvctl cluster</c> without servers: <c>sleep</c> stands in for a node. The tests of <c>scripts/cluster.sh</c> run real ones.</summary>
+/// <summary>
+/// <c>kvctl cluster</c> without servers: <c>sleep</c> stands in for a node. The tests of <c>scripts/cluster.sh</c> run
+/// real ones.
+/// </summary>
 public sealed class ClusterCommandTests : IDisposable
 {
-    private readonly ClusterDirectory _cluster =
-        new(Directory.CreateTempSubdirectory("kvctl-cluster-").FullName) { Size = 3, InitialSize = 3, BasePort = 1000 };
+    private readonly ClusterDirectory _cluster = new(Directory.CreateTempSubdirectory("kvctl-cluster-").FullName)
+    {
+        Size = 3,
+        InitialSize = 3,
+        BasePort = 1000,
+    };
 
     public ClusterCommandTests()
     {
@@ -36,7 +43,10 @@ public sealed class ClusterCommandTests : IDisposable
     public async Task Kill_IdOfAReplacedNode_NamesThatNode()
     {
         Directory.CreateDirectory(_cluster.Data(2));
-        await File.WriteAllTextAsync(Path.Combine(_cluster.Data(2), "identity.json"), """{ "node": 14, "name": "n2" }""");
+        await File.WriteAllTextAsync(
+            Path.Combine(_cluster.Data(2), "identity.json"),
+            """{ "node": 14, "name": "n2" }"""
+        );
 
         Assert.Equal("n2 is not running.\n", (await RunAsync("kill 14")).Error);
     }
@@ -59,7 +69,10 @@ public sealed class ClusterCommandTests : IDisposable
     {
         await File.WriteAllLinesAsync(_cluster.Log(1), Enumerable.Range(1, 300).Select(line => $"line {line}"));
 
-        Assert.Equal(string.Concat(Enumerable.Range(101, 200).Select(line => $"line {line}\n")), (await RunAsync("logs 1")).Text);
+        Assert.Equal(
+            string.Concat(Enumerable.Range(101, 200).Select(line => $"line {line}\n")),
+            (await RunAsync("logs 1")).Text
+        );
     }
 
     [Fact]
@@ -103,5 +116,7 @@ public sealed class ClusterCommandTests : IDisposable
     }
 
     private Task<Shell.Ran> RunAsync(string line) =>
-        Shell.RunAsync(["cluster", .. line.Split(' ')], [], isTerminal: false, name => name == "DATA_DIR" ? _cluster.Root : null);
+        Shell.RunAsync(["cluster", .. line.Split(' ')], [], isTerminal: false, name =>
+            name == "DATA_DIR" ? _cluster.Root : null
+        );
 }

@@ -8,9 +8,13 @@ namespace RaftStore.Kvctl.Tests.Locks;
 public sealed class LockCommandTests
 {
     /// <summary>Answers the file "ping" with the file "pong", and ends with its directory.</summary>
-    private const string Daemon = "sh -c 'until [ -e ping ] || [ ! -d \"$PWD\" ]; do sleep 0.1; done; touch pong' >/dev/null 2>&1";
+    private const string Daemon =
+        "sh -c 'until [ -e ping ] || [ ! -d \"$PWD\" ]; do sleep 0.1; done; touch pong' >/dev/null 2>&1";
 
-    private static readonly Reply Granted = Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}""");
+    private static readonly Reply Granted = Reply.Json(
+        200,
+        """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}"""
+    );
 
     [Theory]
     [InlineData("exit 7", 7)]
@@ -18,8 +22,14 @@ public sealed class LockCommandTests
     [InlineData("test \"$RAFTSTORE_FENCE\" = my%20job=9", 0)]
     public async Task Lock_WithCommand_ReturnsItsExitCodeAndReleasesTheLock(string script, int code)
     {
-        using var server = new ScriptedServer(request => Reply.Json(200, request.Target.StartsWith("/v1/locks")
-            ? """{"name":"my job","token":9,"lease":"5"}""" : """{"id":"5","ttl":"10s","revision":10,"deleted":0}"""));
+        using var server = new ScriptedServer(request =>
+            Reply.Json(
+                200,
+                request.Target.StartsWith("/v1/locks")
+                    ? """{"name":"my job","token":9,"lease":"5"}"""
+                    : """{"id":"5","ttl":"10s","revision":10,"deleted":0}"""
+            )
+        );
 
         Shell.Ran ran = await RunAsync(server, "lock", "my job", "--", "sh", "-c", script);
 
@@ -32,21 +42,29 @@ public sealed class LockCommandTests
     public async Task Lock_HeldByAnother_ExitsWith1()
     {
         using var server = new ScriptedServer(request =>
-            request.Method == "GET" ? Reply.Json(200, """{"locks":[]}""") : Reply.Problem(409, "lock-held", outcome: "not-applied"));
+            request.Method == "GET"
+                ? Reply.Json(200, """{"locks":[]}""")
+                : Reply.Problem(409, "lock-held", outcome: "not-applied")
+        );
 
         Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
 
         ran.AssertReports(1, "another client");
     }
 
-    // Defects: the waiter gave up at the first refused connection, and a wait that ended in an outage blamed another client.
+    // Defects: the waiter gave up at the first refused connection, and a wait that ended in an outage blamed another
+    // client.
     [Fact]
     public async Task Lock_NodeStopsDuringTheWait_WaitsAndThenReportsTheOutage()
     {
-        var server = new ScriptedServer(request => request.Method == "GET" ? Reply.Silence : Reply.Json(202, """{"name":"job","token":0,"lease":"5"}"""));
+        var server = new ScriptedServer(request =>
+            request.Method == "GET" ? Reply.Silence : Reply.Json(202, """{"name":"job","token":0,"lease":"5"}""")
+        );
         Stopwatch waited = Stopwatch.StartNew();
         Task<Shell.Ran> running = Shell.RunAsync(server, "lock", "job", "--wait", "5s", "--ttl", "1h");
-        await Eventually.HoldsAsync("it has its claim", () => server.Requests.Any(request => request.Target.Contains("lease")));
+        await Eventually.HoldsAsync("it has its claim", () =>
+            server.Requests.Any(request => request.Target.Contains("lease"))
+        );
 
         server.Dispose();
 
@@ -73,7 +91,17 @@ public sealed class LockCommandTests
         using var server = new ScriptedServer(Granted);
 
         (int code, _) = await ServerProcess.KvctlAsync(
-            "--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", "kill -HUP $PPID; sleep 1; exit 7");
+            "--endpoints",
+            server.Endpoint.ToString(),
+            "lock",
+            "job",
+            "--ttl",
+            "1h",
+            "--",
+            "sh",
+            "-c",
+            "kill -HUP $PPID; sleep 1; exit 7"
+        );
 
         Assert.Equal(7, code);
         Assert.Equal("DELETE", server.Requests[^1].Method);
@@ -85,9 +113,20 @@ public sealed class LockCommandTests
         using var server = new ScriptedServer(Granted);
 
         // The kernel drops SIGTSTP in an orphaned process group, so sending it would prove nothing. It is signal 20.
-        const string Script = "for p in $PPID $$; do test $((0x$(sed -n 's/^SigIgn:.//p' /proc/$p/status) >> 19 & 1)) = 1 || exit 9; done";
+        const string Script =
+            "for p in $PPID $$; do test $((0x$(sed -n 's/^SigIgn:.//p' /proc/$p/status) >> 19 & 1)) = 1 || exit 9; done";
         (int code, string output) = await ServerProcess.KvctlAsync(
-            "--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", Script);
+            "--endpoints",
+            server.Endpoint.ToString(),
+            "lock",
+            "job",
+            "--ttl",
+            "1h",
+            "--",
+            "sh",
+            "-c",
+            Script
+        );
 
         Assert.True(code == 0, $"{code} {output}");
     }
@@ -96,9 +135,24 @@ public sealed class LockCommandTests
     public async Task Lock_VariableThatIsNotUtf8_IsRefusedBeforeTheLockIsTaken()
     {
         using var server = new ScriptedServer(Granted);
-        string[] kvctl = [.. ServerProgram.KvctlCommand, "--endpoints", server.Endpoint.ToString(), "lock", "job", "--", "true"];
+        string[] kvctl =
+        [
+            .. ServerProgram.KvctlCommand,
+            "--endpoints",
+            server.Endpoint.ToString(),
+            "lock",
+            "job",
+            "--",
+            "true",
+        ];
 
-        using ServerProcess ran = ServerProcess.StartProgram(["sh", "-c", """LATIN=$(printf 'caf\351') exec "$@" """, "sh", .. kvctl]);
+        using ServerProcess ran = ServerProcess.StartProgram([
+            "sh",
+            "-c",
+            """LATIN=$(printf 'caf\351') exec "$@" """,
+            "sh",
+            .. kvctl,
+        ]);
 
         Assert.Equal(2, await ran.ExitCodeAsync());
         Assert.Contains("the variable LATIN is not valid UTF-8", ran.Output);
@@ -141,7 +195,10 @@ public sealed class LockCommandTests
     {
         using TempDirectory directory = new();
         using CancellationTokenSource lost = new();
-        ProcessStartInfo script = new("sh", ["-c", $"({Daemon} &); touch begun; exec sleep 600"]) { WorkingDirectory = directory.FullName };
+        ProcessStartInfo script = new("sh", ["-c", $"({Daemon} &); touch begun; exec sleep 600"])
+        {
+            WorkingDirectory = directory.FullName,
+        };
         Task<int?> running = ChildProcess.RunAsync(script, CancellationToken.None, lost.Token);
         await Eventually.HoldsAsync("the daemon has detached", () => File.Exists(directory.PathOf("begun")));
 
@@ -158,7 +215,8 @@ public sealed class LockCommandTests
         using TempDirectory directory = new();
         string script = $"cd {directory.FullName}; {Daemon} & exit 7";
 
-        Shell.Ran ran = await RunAsync(server, "lock", "job", "--ttl", "1h", "--", "sh", "-c", script).WaitAsync(Eventually.Deadline);
+        Shell.Ran ran = await RunAsync(server, "lock", "job", "--ttl", "1h", "--", "sh", "-c", script)
+            .WaitAsync(Eventually.Deadline);
 
         Assert.Equal((7, "DELETE"), (ran.Code, server.Requests[^1].Method));
         await AssertDaemonRunsAsync(directory);
@@ -170,7 +228,18 @@ public sealed class LockCommandTests
         using var server = new ScriptedServer(Granted);
         const string Script = "trap 'exit 7' TERM; while :; do kill -TERM $PPID; sleep 1; done";
 
-        (int code, _) = await ServerProcess.KvctlAsync("--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", Script);
+        (int code, _) = await ServerProcess.KvctlAsync(
+            "--endpoints",
+            server.Endpoint.ToString(),
+            "lock",
+            "job",
+            "--ttl",
+            "1h",
+            "--",
+            "sh",
+            "-c",
+            Script
+        );
 
         Assert.Equal((7, "DELETE"), (code, server.Requests[^1].Method));
     }
@@ -186,7 +255,18 @@ public sealed class LockCommandTests
         string script = $"exec >{pipe} 2>&1; sh -c \"kill -TERM $PPID; exec sleep 600\"; true";
         Task<string> output = Task.Run(() => File.ReadAllText(pipe));
 
-        (int code, _) = await ServerProcess.KvctlAsync("--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", script);
+        (int code, _) = await ServerProcess.KvctlAsync(
+            "--endpoints",
+            server.Endpoint.ToString(),
+            "lock",
+            "job",
+            "--ttl",
+            "1h",
+            "--",
+            "sh",
+            "-c",
+            script
+        );
 
         // The output ends when the last process that has it is gone.
         Assert.Equal(143, code);
@@ -196,7 +276,9 @@ public sealed class LockCommandTests
     [Fact]
     public async Task Lock_RemovedSinceTheLastRenewal_ExitsWith1()
     {
-        using var server = new ScriptedServer(request => request.Target.StartsWith("/v1/locks") ? Granted : Reply.Problem(404, "lease-not-found", null));
+        using var server = new ScriptedServer(request =>
+            request.Target.StartsWith("/v1/locks") ? Granted : Reply.Problem(404, "lease-not-found", null)
+        );
 
         (await RunAsync(server, "lock", "job", "--ttl", "1h", "--", "true")).AssertReports(1, "the lock is lost");
     }

@@ -12,18 +12,20 @@ namespace RaftStore.Kvctl.Tests.Migration;
 /// <summary><c>kvctl import</c> and <c>export</c> against a real node.</summary>
 public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportStore>
 {
-    private const string AppSettings = "\uFEFF" + """
-        {
-          // A comment.
-          "Logging": { "LogLevel": { "Default": "Warning", "Microsoft.AspNetCore": "Error", }, },
-          "Logging:Console": { "Colors": false }, /* Another. */
-          "Logging": { "Enabled": true },
-          "Numbers": [0, -1, 1.50, 1e3, 0.25, 12345678901234567890, "007", "true", "NaN", -0, 1E+21, 1E-05],
-          "Servers": [{ "Url": "http://a/b", "Ports": [[1], [2, 3]] }, { "Name": "é \"\\\n\u001b 😀" }],
-          "Sparse": { "0": "a", "2": "c" },
-          "Empty": { "Text": "", "Array": [], "Object": {}, "Null": null },
-        }
-        """;
+    private const string AppSettings =
+        "\uFEFF"
+        + """
+            {
+              // A comment.
+              "Logging": { "LogLevel": { "Default": "Warning", "Microsoft.AspNetCore": "Error", }, },
+              "Logging:Console": { "Colors": false }, /* Another. */
+              "Logging": { "Enabled": true },
+              "Numbers": [0, -1, 1.50, 1e3, 0.25, 12345678901234567890, "007", "true", "NaN", -0, 1E+21, 1E-05],
+              "Servers": [{ "Url": "http://a/b", "Ports": [[1], [2, 3]] }, { "Name": "é \"\\\n\u001b 😀" }],
+              "Sparse": { "0": "a", "2": "c" },
+              "Empty": { "Text": "", "Array": [], "Object": {}, "Null": null },
+            }
+            """;
 
     private readonly string _prefix = $"{Guid.NewGuid():N}/";
 
@@ -36,13 +38,21 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Assert.Contains("skipping 2 settings with null or {}", ran.Error);
         RaftStoreClientOptions options = RaftStoreClientOptions.Parse(store.Cluster.ConnectionString);
         options.Timeout = Eventually.Deadline;
-        using var stored = (ConfigurationRoot)await Task.Run(new ConfigurationBuilder().AddRaftStore(options, _prefix).Build);
-        IConfiguration file = new ConfigurationBuilder().AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(AppSettings))).Build();
+        using var stored = (ConfigurationRoot)
+            await Task.Run(new ConfigurationBuilder().AddRaftStore(options, _prefix).Build);
+        IConfiguration file = new ConfigurationBuilder()
+            .AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(AppSettings)))
+            .Build();
         Assert.Equal(25, Values(file).Length);
         Assert.Equal(Values(file), Values(stored));
 
         static string[] Values(IConfiguration all) =>
-            [.. all.AsEnumerable().Where(pair => pair.Value is not null).Select(pair => $"{pair.Key}={pair.Value}").Order(StringComparer.Ordinal)];
+            [
+                .. all.AsEnumerable()
+                    .Where(pair => pair.Value is not null)
+                    .Select(pair => $"{pair.Key}={pair.Value}")
+                    .Order(StringComparer.Ordinal),
+            ];
     }
 
     [Fact]
@@ -67,7 +77,10 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
         Shell.Ran exported = await store.RunAsync("export", _prefix);
 
-        Assert.Contains(_prefix + "state", Assert.Single(exported.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries)));
+        Assert.Contains(
+            _prefix + "state",
+            Assert.Single(exported.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+        );
         Assert.Contains("left out 3 keys of locks", exported.Error);
     }
 
@@ -90,9 +103,17 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     [InlineData("a", "b/", "b/' has an empty name")]
     [InlineData("a/b", "a:B", "a:B' names the same setting as")]
     [InlineData("a", "binary", "binary' or its value is not UTF-8 text")]
-    public async Task Export_KeysThatAreNoDocument_WritesNothingAndNamesTheKey(string first, string second, string message)
+    public async Task Export_KeysThatAreNoDocument_WritesNothingAndNamesTheKey(
+        string first,
+        string second,
+        string message
+    )
     {
-        await store.Client.Txn().Put(_prefix + first, "1").Put(_prefix + second, new[] { second == "binary" ? byte.MaxValue : (byte)'2' }).CommitAsync();
+        await store
+            .Client.Txn()
+            .Put(_prefix + first, "1")
+            .Put(_prefix + second, new[] { second == "binary" ? byte.MaxValue : (byte)'2' })
+            .CommitAsync();
 
         Shell.Ran ran = await store.RunAsync("export", _prefix, "--format", "json");
 
@@ -104,8 +125,14 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     [Fact]
     public async Task Import_Prune_IsOneRevisionThatLeavesLeasedAndUnchangedKeys()
     {
-        await store.Client.Txn().Put(_prefix + "web/same", "1").Put(_prefix + "web/changed", "1").Put(_prefix + "web/gone", "1")
-            .Put(_prefix + "web/leased", "1", TimeSpan.FromHours(1)).Put(_prefix + "webhook", "1").CommitAsync();
+        await store
+            .Client.Txn()
+            .Put(_prefix + "web/same", "1")
+            .Put(_prefix + "web/changed", "1")
+            .Put(_prefix + "web/gone", "1")
+            .Put(_prefix + "web/leased", "1", TimeSpan.FromHours(1))
+            .Put(_prefix + "webhook", "1")
+            .CommitAsync();
         long before = await store.RevisionAsync();
         const string Document = """{"same":1,"changed":2,"new":3}""";
 
@@ -114,7 +141,10 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
         ran.AssertExit(0, $"imported 2 keys, deleted 1, 1 unchanged, revision {before + 1}\n");
         Assert.Contains($"'{_prefix}web/leased' has a lease, so it is not pruned", ran.Error);
-        Assert.Equal(["web/changed=2", "web/leased=1", "web/new=3", "web/same=1", "webhook=1"], await store.ListAsync(_prefix));
+        Assert.Equal(
+            ["web/changed=2", "web/leased=1", "web/new=3", "web/same=1", "webhook=1"],
+            await store.ListAsync(_prefix)
+        );
         Assert.Equal(("imported 0 keys, 3 unchanged\n", before + 1), (again.Text, await store.RevisionAsync()));
     }
 
@@ -128,12 +158,16 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Shell.Ran text = await store.ImportAsync(Document, "json", "--prefix", _prefix, "--prune", "--dry-run");
         Shell.Ran json = await store.ImportAsync(Document, "json", "--prefix", _prefix, "--dry-run", "-o", "json");
 
-        Assert.Equal(["-old", "+new", "-gone", "+added"], text.Text.Split('\n').Where(line => line is ['-' or '+', not ('-' or '+'), ..]));
+        Assert.Equal(
+            ["-old", "+new", "-gone", "+added"],
+            text.Text.Split('\n').Where(line => line is ['-' or '+', not ('-' or '+'), ..])
+        );
         Assert.Contains("would import 2 keys, delete 1, 1 unchanged", text.Error);
         Assert.Equal(
             """{"imported":2,"deleted":0,"unchanged":1,"atomic":true,"changes":[{"before":{"key":"a","value":"old","encoding":"utf8"},"after":"""
-            + """{"key":"a","value":"new","encoding":"utf8"}},{"after":{"key":"c","value":"added","encoding":"utf8"}}]}""",
-            json.Text.Replace(_prefix, "").TrimEnd());
+                + """{"key":"a","value":"new","encoding":"utf8"}},{"after":{"key":"c","value":"added","encoding":"utf8"}}]}""",
+            json.Text.Replace(_prefix, "").TrimEnd()
+        );
         Assert.Equal(before, await store.RevisionAsync());
     }
 
@@ -142,10 +176,16 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     [InlineData(128, 1, false)]
     [InlineData(127, 32_800, true)]
     [InlineData(3, 1_400_000, false)]
-    public async Task Import_AroundTheLimitsOfATransaction_IsAtomicOrSaysHowToUndoIt(int keys, int valueBytes, bool isAtomic)
+    public async Task Import_AroundTheLimitsOfATransaction_IsAtomicOrSaysHowToUndoIt(
+        int keys,
+        int valueBytes,
+        bool isAtomic
+    )
     {
         long before = (await store.Client.PutAsync(_prefix + "pruned", "1")).Revision;
-        string document = JsonSerializer.Serialize(Enumerable.Range(0, keys).ToDictionary(key => $"k{key}", _ => new string('v', valueBytes)));
+        string document = JsonSerializer.Serialize(
+            Enumerable.Range(0, keys).ToDictionary(key => $"k{key}", _ => new string('v', valueBytes))
+        );
 
         Shell.Ran ran = await store.ImportAsync(document, "json", "--prefix", _prefix, "--prune", "-o", "json");
 
@@ -167,7 +207,10 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
             """
             [{"key":"app/","flags":0,"value":""},{"key":"app/a","flags":18446744073709551615,"value":"MQ=="},{"key":"b","flags":0,"value":null}]
             """,
-            "consul", "--prefix", _prefix);
+            "consul",
+            "--prefix",
+            _prefix
+        );
 
         Assert.Equal(["app/=", "app/a=1", "b="], await store.ListAsync(_prefix));
         Assert.Contains("the flags of 1 key are lost", ran.Error);
@@ -189,9 +232,20 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     [Fact]
     public async Task Import_PrefixWithoutASlash_PrunesNoSibling()
     {
-        await store.Client.Txn().Put(_prefix + "web/a", "1").Put(_prefix + "web/b", "1").Put(_prefix + "webhooks/x", "1").CommitAsync();
+        await store
+            .Client.Txn()
+            .Put(_prefix + "web/a", "1")
+            .Put(_prefix + "web/b", "1")
+            .Put(_prefix + "webhooks/x", "1")
+            .CommitAsync();
 
-        await store.ImportAsync($$"""[{"key":"{{_prefix}}web/a","value":"Mg=="}]""", "consul", "--prefix", _prefix + "web", "--prune");
+        await store.ImportAsync(
+            $$"""[{"key":"{{_prefix}}web/a","value":"Mg=="}]""",
+            "consul",
+            "--prefix",
+            _prefix + "web",
+            "--prune"
+        );
 
         Assert.Equal(["web/a=2", "webhooks/x=1"], await store.ListAsync(_prefix));
     }
@@ -210,7 +264,11 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     [InlineData("cfg/deleted", "cfg/a", false)]
     [InlineData("a", "a", false)]
     [InlineData("trial", "a", true)]
-    public async Task Import_IntoAnEmptiedStore_CompactsOnlyUnrelatedHistory(string deleted, string imported, bool isRaised)
+    public async Task Import_IntoAnEmptiedStore_CompactsOnlyUnrelatedHistory(
+        string deleted,
+        string imported,
+        bool isRaised
+    )
     {
         await using ImportStore own = new();
         await own.InitializeAsync();

@@ -27,21 +27,31 @@ public sealed class ImportCommandTests
     [Fact]
     public async Task Export_Items_AreLinesThatImportReads()
     {
-        using var source = new ScriptedServer(Reply.Lines(
-            """{"key":"YQ==","value":"MQo=","createRevision":2,"modRevision":2,"version":1}""",
-            """{"key":"/w==","value":"AA==","createRevision":3,"modRevision":3,"version":1}"""));
+        using var source = new ScriptedServer(
+            Reply.Lines(
+                """{"key":"YQ==","value":"MQo=","createRevision":2,"modRevision":2,"version":1}""",
+                """{"key":"/w==","value":"AA==","createRevision":3,"modRevision":3,"version":1}"""
+            )
+        );
         Shell.Ran exported = await Shell.RunAsync(source, "export", "");
         exported.AssertExit(0, Lines);
 
-        using var target = new ScriptedServer(
-            request => AsUsedStore(request, """{"succeeded":true,"revision":3,"responses":[{"put":{"version":1}},{"put":{"version":1}}]}"""));
+        using var target = new ScriptedServer(request =>
+            AsUsedStore(
+                request,
+                """{"succeeded":true,"revision":3,"responses":[{"put":{"version":1}},{"put":{"version":1}}]}"""
+            )
+        );
         Shell.Ran imported = await Shell.RunAsync(
-            ["import", "-", "--endpoints", target.Endpoint.ToString()], Encoding.UTF8.GetBytes(exported.Text));
+            ["import", "-", "--endpoints", target.Endpoint.ToString()],
+            Encoding.UTF8.GetBytes(exported.Text)
+        );
 
         imported.AssertExit(0, "imported 2 keys\n");
         Assert.Equal(
             """{"compare":[],"success":[{"put":{"key":"YQ==","value":"MQo=","prev":false}},{"put":{"key":"/w==","value":"AA==","prev":false}}],"failure":[]}""",
-            Assert.Single(target.Requests.Skip(1)).BodyText);
+            Assert.Single(target.Requests.Skip(1)).BodyText
+        );
     }
 
     [Fact]
@@ -49,13 +59,20 @@ public sealed class ImportCommandTests
     {
         using var server = new ScriptedServer(request => AsUsedStore(request, """{"revision":3,"version":1}"""));
 
-        Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()],
-            """{"key":"a","value":"1","encoding":"utf8"}{"key":"a","value":"2","encoding":"utf8"}""".Replace("}{", "}\n{")
-            .Select(character => (byte)character).ToArray());
+        Shell.Ran ran = await Shell.RunAsync(
+            ["import", "-", "--endpoints", server.Endpoint.ToString()],
+            """{"key":"a","value":"1","encoding":"utf8"}{"key":"a","value":"2","encoding":"utf8"}"""
+                .Replace("}{", "}\n{")
+                .Select(character => (byte)character)
+                .ToArray()
+        );
 
         ran.AssertExit(0, "imported 2 keys\n");
         Assert.Contains("the revision is not raised (the store has keys already)", ran.Error);
-        Assert.Equal(["1", "2"], server.Requests.Where(request => request.Method != "GET").Select(request => request.BodyText));
+        Assert.Equal(
+            ["1", "2"],
+            server.Requests.Where(request => request.Method != "GET").Select(request => request.BodyText)
+        );
     }
 
     [Fact]
@@ -63,7 +80,10 @@ public sealed class ImportCommandTests
     {
         using var server = new ScriptedServer(Reply.Json(200, """{"revision":2,"version":1}"""));
 
-        Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()], "{}\n"u8.ToArray());
+        Shell.Ran ran = await Shell.RunAsync(
+            ["import", "-", "--endpoints", server.Endpoint.ToString()],
+            "{}\n"u8.ToArray()
+        );
 
         ran.AssertReports(2, "line 1 of standard input");
         Assert.Empty(server.Requests);
@@ -79,6 +99,11 @@ public sealed class ImportCommandTests
     }
 
     /// <summary>An import first looks whether the store has keys.</summary>
-    private static Reply AsUsedStore(ScriptedRequest request, string response) => Reply.Json(200, request.Method == "GET"
-        ? """{"revision":2,"count":1,"more":false,"items":[{"key":"eA==","createRevision":2,"modRevision":2,"version":1}]}""" : response);
+    private static Reply AsUsedStore(ScriptedRequest request, string response) =>
+        Reply.Json(
+            200,
+            request.Method == "GET"
+                ? """{"revision":2,"count":1,"more":false,"items":[{"key":"eA==","createRevision":2,"modRevision":2,"version":1}]}"""
+                : response
+        );
 }

@@ -12,21 +12,37 @@ public sealed class ImportInputTests
 
     [Theory]
     [InlineData("json", "{\n  \"a\": 1\n  \"b\": 2}", "line 3, column 3 of standard input is not valid JSON")]
-    [InlineData("json", "{\"a\":tru,\"password\":1}", "is not valid JSON: expected true, false, null or a quoted string\n")]
+    [InlineData(
+        "json",
+        "{\"a\":tru,\"password\":1}",
+        "is not valid JSON: expected true, false, null or a quoted string\n"
+    )]
     [InlineData("json", "", "standard input is empty")]
     [InlineData("json", " []", "line 1, column 2 of standard input is not a JSON object")]
     [InlineData("json", "{\"a\":{\"b\":1},\n\"A:B\":2}", "line 2, column 7 of standard input sets 'A:B' a second time")]
     [InlineData("json", "{\"text/html\":1}", "column 14 of standard input has the name 'text/html'")]
     [InlineData("json", "{\"\":1}", "column 5 of standard input has the name ''")]
-    [InlineData("json", "{\"a\":1,\n\"b\":\"\u00ff\"}", "line 2, column 5 of standard input has a name or a string that is not UTF-8")]
+    [InlineData(
+        "json",
+        "{\"a\":1,\n\"b\":\"\u00ff\"}",
+        "line 2, column 5 of standard input has a name or a string that is not UTF-8"
+    )]
     [InlineData("json", "{\"\u00ff\":1}", "is not UTF-8")]
     [InlineData("json", "{\"a\":\"\\ud800\"}", "is not UTF-8")]
     [InlineData("consul", "{}", "is not an array")]
-    [InlineData("consul", "[{\"key\":\"a\",\"value\":\"\"},\n{\"key\":\"b\",\"value\":\"!\"}]", "line 2, column 1 of standard input is not an object with")]
+    [InlineData(
+        "consul",
+        "[{\"key\":\"a\",\"value\":\"\"},\n{\"key\":\"b\",\"value\":\"!\"}]",
+        "line 2, column 1 of standard input is not an object with"
+    )]
     [InlineData("consul", "[{\"key\":\"\",\"value\":\"\"}]", "has an empty key")]
     [InlineData("consul", "[1]", "line 1, column 2")]
     [InlineData("ndjson", Line + Line + Line + "{", "line 4 of standard input is not a JSON object")]
-    [InlineData("ndjson", Line + "{\"key\":\"\u00ff\",\"value\":\"\",\"encoding\":\"utf8\"}", "line 2 of standard input is not UTF-8")]
+    [InlineData(
+        "ndjson",
+        Line + "{\"key\":\"\u00ff\",\"value\":\"\",\"encoding\":\"utf8\"}",
+        "line 2 of standard input is not UTF-8"
+    )]
     [InlineData("ndjson", Line + "{\"key\":\"\",\"value\":\"\"}", "line 2 of standard input has an empty key")]
     [InlineData("ndjson", """{"key":"name","value":"test"}""", "needs an \"encoding\"")]
     [InlineData("ndjson", """{"key":"name","value":"test","encoding":"utf-8"}""", "has an unknown \"encoding\"")]
@@ -40,16 +56,28 @@ public sealed class ImportInputTests
     [InlineData("{}", "- --prune --prefix a/ --format json", "has no keys")]
     [InlineData(Line + "{\"key\":\"Yg==\",\"value\":\"\"}", "- --prefix a/", "begin with --prefix, but 'b' does not")]
     [InlineData(Line, "- --format yaml", "yaml")]
-    public Task Import_DangerousOptions_SendsNothing(string file, string args, string message) => AssertRefusedAsync(file, args.Split(' '), message);
+    public Task Import_DangerousOptions_SendsNothing(string file, string args, string message) =>
+        AssertRefusedAsync(file, args.Split(' '), message);
 
     [Fact]
     public async Task Import_KeyGetsALeaseAfterTheComparison_ExitsWith3()
     {
-        using var server = new ScriptedServer(request => request.Method == "GET"
-            ? Reply.Lines("""{"key":"YS9i","value":"","createRevision":2,"modRevision":2,"version":1}""")
-            : Reply.Json(200, """{"succeeded":false,"revision":10,"responses":[]}"""));
+        using var server = new ScriptedServer(request =>
+            request.Method == "GET"
+                ? Reply.Lines("""{"key":"YS9i","value":"","createRevision":2,"modRevision":2,"version":1}""")
+                : Reply.Json(200, """{"succeeded":false,"revision":10,"responses":[]}""")
+        );
 
-        Shell.Ran ran = await ImportAsync(server, """{"c":1}"""u8.ToArray(), "-", "--format", "json", "--prefix", "a/", "--prune");
+        Shell.Ran ran = await ImportAsync(
+            server,
+            """{"c":1}"""u8.ToArray(),
+            "-",
+            "--format",
+            "json",
+            "--prefix",
+            "a/",
+            "--prune"
+        );
 
         ran.AssertExit(3, "");
         Assert.Contains("""{"key":"YS9i","target":"lease","op":"=","value":"0"}""", server.Requests[^1].BodyText);
@@ -58,8 +86,12 @@ public sealed class ImportInputTests
     [Fact]
     public async Task Import_SecondBatchIsRefused_SaysHowFarItCameAndHowToUndoIt()
     {
-        using var server = new ScriptedServer((request, before) => request.Method == "GET" ? Reply.Problem(403, "permission-denied", null)
-            : before == 2 ? Reply.Json(200, """{"revision":8,"version":1}""") : Reply.Problem(413, "value-too-large", "not-applied"));
+        using var server = new ScriptedServer(
+            (request, before) =>
+                request.Method == "GET" ? Reply.Problem(403, "permission-denied", null)
+                : before == 2 ? Reply.Json(200, """{"revision":8,"version":1}""")
+                : Reply.Problem(413, "value-too-large", "not-applied")
+        );
 
         Shell.Ran ran = await ImportAsync(server, Encoding.UTF8.GetBytes(Line + Line), "-");
 
@@ -81,7 +113,12 @@ public sealed class ImportInputTests
         byte[] bytes = new byte[100_000];
         new Random(1).NextBytes(bytes);
 
-        await using FileStream copy = await SeekableInput.OpenAsync("-", new MemoryStream(bytes), () => TemporaryFile.Create(), CancellationToken.None);
+        await using FileStream copy = await SeekableInput.OpenAsync(
+            "-",
+            new MemoryStream(bytes),
+            () => TemporaryFile.Create(),
+            CancellationToken.None
+        );
 
         MemoryStream read = new();
         await copy.CopyToAsync(read);

@@ -5,7 +5,9 @@ using RaftStore.Testing;
 
 namespace RaftStore.Kvctl.Tests.Migration;
 
-/// <summary>A real node, so that imports meet the real limits of a transaction. The tests of one class take turns with it.</summary>
+/// <summary>
+/// A real node, so that imports meet the real limits of a transaction. The tests of one class take turns with it.
+/// </summary>
 public sealed class ImportStore : IAsyncLifetime
 {
     public RaftStoreTestCluster Cluster { get; private set; } = null!;
@@ -14,7 +16,9 @@ public sealed class ImportStore : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        Cluster = await RaftStoreTestCluster.StartAsync(new RaftStoreTestClusterOptions { NodeCount = 1, Flags = { ["request-timeout"] = "1m" } });
+        Cluster = await RaftStoreTestCluster.StartAsync(
+            new RaftStoreTestClusterOptions { NodeCount = 1, Flags = { ["request-timeout"] = "1m" } }
+        );
         Client = Cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
 
         // An import of ndjson would compact an empty store.
@@ -25,13 +29,19 @@ public sealed class ImportStore : IAsyncLifetime
 
     /// <summary>The keys of a prefix as <c>KEY=VALUE</c>, without the prefix.</summary>
     public async Task<string[]> ListAsync(string prefix) =>
-        [.. (await Client.ListAsync(prefix)).Entries.Select(entry => $"{entry.Key.ToString()[prefix.Length..]}={entry.Value}")];
+        [
+            .. (await Client.ListAsync(prefix)).Entries.Select(entry =>
+                $"{entry.Key.ToString()[prefix.Length..]}={entry.Value}"
+            ),
+        ];
 
     public async Task<long> RevisionAsync() => (await Client.ListAsync("other")).Revision;
 
     internal Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync([Cluster.Nodes[0].Endpoint], args);
 
-    internal Task<Shell.Ran> ImportAsync(string file, string format, params string[] args) => Shell.RunAsync(
-        ["import", "-", "--format", format, .. args, "--endpoints", Cluster.ConnectionString, "--timeout", "80s"],
-        Encoding.UTF8.GetBytes(file));
+    internal Task<Shell.Ran> ImportAsync(string file, string format, params string[] args) =>
+        Shell.RunAsync(
+            ["import", "-", "--format", format, .. args, "--endpoints", Cluster.ConnectionString, "--timeout", "80s"],
+            Encoding.UTF8.GetBytes(file)
+        );
 }

@@ -23,25 +23,42 @@ public sealed class TlsFilesTests : IDisposable
     [InlineData("intermediate", "elsewhere", false)]
     [InlineData("sibling", "localhost", false)]
     [InlineData("namesake", "localhost", false)]
-    public async Task CaFile_InKvctlAndInTheClient_TrustsOnlyWhatItsCaSigned(string trusted, string host, bool isAccepted)
+    public async Task CaFile_InKvctlAndInTheClient_TrustsOnlyWhatItsCaSigned(
+        string trusted,
+        string host,
+        bool isAccepted
+    )
     {
-        using RaftStoreTestCertificates root = new("root"), intermediate = new("intermediate", root);
+        using RaftStoreTestCertificates root = new("root"),
+            intermediate = new("intermediate", root);
         using RaftStoreTestCertificates other = new(trusted == "namesake" ? "intermediate" : "sibling", root);
-        string ca = (trusted switch { "root" => root, "intermediate" => intermediate, _ => other }).CaFile;
-        TlsPaths server = intermediate.IssueFiles("server", host);
-        var shown = SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(server.Certificate, server.Key),
-            [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaFile)], offline: true);
-        SslClientAuthenticationOptions ofClient = null!;
-        await using RaftStoreClient client = new(new RaftStoreClientOptions
-        {
-            Endpoints = [new("https://localhost:1")],
-            CaFile = ca,
-            ConfigureHandler = handler =>
+        string ca = (
+            trusted switch
             {
-                ofClient = handler.SslOptions;
-                return handler;
-            },
-        });
+                "root" => root,
+                "intermediate" => intermediate,
+                _ => other,
+            }
+        ).CaFile;
+        TlsPaths server = intermediate.IssueFiles("server", host);
+        var shown = SslStreamCertificateContext.Create(
+            X509Certificate2.CreateFromPemFile(server.Certificate, server.Key),
+            [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaFile)],
+            offline: true
+        );
+        SslClientAuthenticationOptions ofClient = null!;
+        await using RaftStoreClient client = new(
+            new RaftStoreClientOptions
+            {
+                Endpoints = [new("https://localhost:1")],
+                CaFile = ca,
+                ConfigureHandler = handler =>
+                {
+                    ofClient = handler.SslOptions;
+                    return handler;
+                },
+            }
+        );
 
         Assert.Equal(isAccepted, await AcceptsAsync(TlsFiles.Read("--cacert", ca)!, shown));
         Assert.Equal(isAccepted, await AcceptsAsync(ofClient, shown));
@@ -59,7 +76,10 @@ public sealed class TlsFilesTests : IDisposable
     {
         await File.WriteAllTextAsync(_directory.PathOf("empty"), "");
 
-        Shell.Ran ran = await Shell.RunAsync([new Uri("https://localhost:1")], ["get", "k", .. options.Split(' ').Select(Expand)]);
+        Shell.Ran ran = await Shell.RunAsync(
+            [new Uri("https://localhost:1")],
+            ["get", "k", .. options.Split(' ').Select(Expand)]
+        );
 
         Assert.Equal(2, ran.Code);
         Assert.StartsWith("kvctl: " + Expand(message), ran.Error);
@@ -68,16 +88,22 @@ public sealed class TlsFilesTests : IDisposable
     }
 
     /// <summary>Whether a handshake with a server at localhost succeeds.</summary>
-    private static async Task<bool> AcceptsAsync(SslClientAuthenticationOptions options, SslStreamCertificateContext shown)
+    private static async Task<bool> AcceptsAsync(
+        SslClientAuthenticationOptions options,
+        SslStreamCertificateContext shown
+    )
     {
         using TcpListener listener = Ports.Listen();
         using TcpClient near = new();
         await near.ConnectAsync((IPEndPoint)listener.LocalEndpoint);
         using TcpClient far = await listener.AcceptTcpClientAsync();
-        await using SslStream client = new(near.GetStream()), server = new(far.GetStream());
+        await using SslStream client = new(near.GetStream()),
+            server = new(far.GetStream());
         options.TargetHost = "localhost";
 
-        Task serving = server.AuthenticateAsServerAsync(new SslServerAuthenticationOptions { ServerCertificateContext = shown });
+        Task serving = server.AuthenticateAsServerAsync(
+            new SslServerAuthenticationOptions { ServerCertificateContext = shown }
+        );
         Exception? refusal = await Record.ExceptionAsync(() => client.AuthenticateAsClientAsync(options));
         near.Close();
         await Record.ExceptionAsync(() => serving);

@@ -18,7 +18,9 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Tests.Snapshots;
 
-/// <summary>Files of <c>etcdctl snapshot save</c>. <c>Files/make.sh</c> made the samples, with the programs in their names.</summary>
+/// <summary>
+/// Files of <c>etcdctl snapshot save</c>. <c>Files/make.sh</c> made the samples, with the programs in their names.
+/// </summary>
 public sealed class EtcdSnapshotTests : IDisposable
 {
     private readonly TempDirectory _directory = new();
@@ -29,7 +31,8 @@ public sealed class EtcdSnapshotTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
-    // The file of 3.5.30 has history. That of 3.4.23 is compacted at its last revision, of which it has no record, and has an inverted range.
+    // The file of 3.5.30 has history. That of 3.4.23 is compacted at its last revision, of which it has no record, and
+    // has an inverted range.
     [Theory]
     [InlineData("etcd-3.5.30")]
     [InlineData("etcd-3.4.23")]
@@ -38,12 +41,24 @@ public sealed class EtcdSnapshotTests : IDisposable
         (Shell.Ran ran, KvView view) = await RestoreAsync(Sample(name));
 
         Assert.Equal(14, view.Revision);
-        Assert.Equal(["a 2 3 2 0 1", "leased 6 6 1 7 1", .. Enumerable.Range(1, 6).Select(i => $"zeros/{i} {6 + i} {6 + i} 1 0 3000")], Keys(view));
-        Assert.Equal((7, 600_000, 1), view.Table<LeasesView>().All.Select(lease => (lease.Id, lease.TtlMs, lease.Keys.Count)).Single());
+        Assert.Equal(
+            [
+                "a 2 3 2 0 1",
+                "leased 6 6 1 7 1",
+                .. Enumerable.Range(1, 6).Select(i => $"zeros/{i} {6 + i} {6 + i} 1 0 3000"),
+            ],
+            Keys(view)
+        );
+        Assert.Equal(
+            (7, 600_000, 1),
+            view.Table<LeasesView>().All.Select(lease => (lease.Id, lease.TtlMs, lease.Keys.Count)).Single()
+        );
         AuthView auth = view.Table<AuthView>();
         Assert.True(auth.IsEnabled);
-        Assert.Equal(["ada app True", "root root True", "web  False"],
-            auth.Accounts.Select(user => $"{user.Name} {string.Join(',', user.Roles)} {user.Secret.Length > 0}"));
+        Assert.Equal(
+            ["ada app True", "root root True", "web  False"],
+            auth.Accounts.Select(user => $"{user.Name} {string.Join(',', user.Roles)} {user.Secret.Length > 0}")
+        );
         Assert.Equal(["a a\0 Read", "app/ app0 Read, Write", "x  Write"], Permissions(auth.FindRole("app")!));
         Assert.True(BCrypt.Net.BCrypt.Verify("adapw", auth.FindUser("ada")!.Secret));
         Assert.Equal(name == "etcd-3.4.23", ran.Error.Contains("warning"));
@@ -55,13 +70,18 @@ public sealed class EtcdSnapshotTests : IDisposable
     [Fact]
     public async Task Restore_WhatRaftStoreCannotUse_IsNamed()
     {
-        string file = Encoding.Latin1.GetString(Sample("etcd-3.5.30"))
-            .Replace("app0", "app.").Replace("$2a$04$", "$2a$31$")
+        string file = Encoding
+            .Latin1.GetString(Sample("etcd-3.5.30"))
+            .Replace("app0", "app.")
+            .Replace("$2a$04$", "$2a$31$")
             .Replace("\b\u0007\u0010", "\b\u0009\u0010");
 
         (Shell.Ran ran, KvView view) = await RestoreAsync(Encoding.Latin1.GetBytes(file), "--skip-hash-check");
 
-        Assert.Matches("(?s)left out of the roles 'app'.*passwords of 'ada', 'root'.*no user with the role root.*lease is missing from the file: 1", ran.Error);
+        Assert.Matches(
+            "(?s)left out of the roles 'app'.*passwords of 'ada', 'root'.*no user with the role root.*lease is missing from the file: 1",
+            ran.Error
+        );
         Assert.Equal(["a a\0 Read", "x  Write"], Permissions(view.Table<AuthView>().FindRole("app")!));
         Assert.Contains("leased 6 6 1 0 1", Keys(view));
     }
@@ -72,7 +92,14 @@ public sealed class EtcdSnapshotTests : IDisposable
     {
         const string Expected =
             """ "source":"etcd","revision":14,"keys":8,"bytes":18051,"leases":1,"users":3,"roles":1,"authEnabled":true,"warnings":[]} """;
-        foreach (byte[] file in new[] { Sample("etcd-3.5.30"), Zip(Sample("etcd-3.5.30")), await File.ReadAllBytesAsync(PathOf("etcd-3.5.30")) })
+        foreach (
+            byte[] file in new[]
+            {
+                Sample("etcd-3.5.30"),
+                Zip(Sample("etcd-3.5.30")),
+                await File.ReadAllBytesAsync(PathOf("etcd-3.5.30")),
+            }
+        )
         {
             await File.WriteAllBytesAsync(Saved, file);
 
@@ -90,7 +117,8 @@ public sealed class EtcdSnapshotTests : IDisposable
         Assert.Equal(8, (await RestoreAsync(database, "--skip-hash-check")).View.KeyCount);
     }
 
-    // The sample is the member/snap/db that etcdutl snapshot restore --bump-revision 1000 --mark-compacted made of etcd-3.5.30.
+    // The sample is the member/snap/db that etcdutl snapshot restore --bump-revision 1000 --mark-compacted made of
+    // etcd-3.5.30.
     [Fact]
     public async Task Restore_AfterEtcdutlBumpedTheRevision_TakesItsEmptyRecord()
     {
@@ -136,8 +164,13 @@ public sealed class EtcdSnapshotTests : IDisposable
         KvView etcd = (await RestoreAsync(file[..^32], "--skip-hash-check")).View;
 
         Assert.InRange(file.Length, own.StoredBytes, own.StoredBytes * 1.15);
-        Assert.All([own, etcd], view => Assert.Equal([.. Keys(store.Current), "12554285813000"], [.. Keys(view), $"{view.Revision}"]));
-        Assert.Equal([1500, 2000], new[] { own, etcd }.Select(view => view.Table<LeasesView>().All.Single(lease => lease.Id == -5).TtlMs));
+        Assert.All([own, etcd], view =>
+            Assert.Equal([.. Keys(store.Current), "12554285813000"], [.. Keys(view), $"{view.Revision}"])
+        );
+        Assert.Equal(
+            [1500, 2000],
+            new[] { own, etcd }.Select(view => view.Table<LeasesView>().All.Single(lease => lease.Id == -5).TtlMs)
+        );
 
         // etcd's tools take the revision from the last record, which etcd 3.5.30 keeps as a tombstone.
         byte[] tombstone = [.. new byte[8], (byte)'_', .. new byte[8], (byte)'t'];
@@ -150,27 +183,39 @@ public sealed class EtcdSnapshotTests : IDisposable
     {
         using KvStore store = new();
         KeyPermission[] permissions =
-            [new(KeyRange.From(default), KeyAccess.Read), new(KeyRange.Between("b"u8.ToArray(), new byte[1]), KeyAccess.Write)];
-        Apply(store, new AuthChange(0, IsEnabled: true)
-        {
-            Puts =
-            [
-                new AuthRole("ops", permissions, AdminPermissions.Members),
-                new AuthAccount("admin", IsToken: false, 2, "AQAAAAIAAzRQ", 1, 0, ["root", "ops"]),
-                new AuthAccount("ci", IsToken: true, 3, "hash", 1, 0, ["ops"]),
-            ],
-        }.Encode());
+        [
+            new(KeyRange.From(default), KeyAccess.Read),
+            new(KeyRange.Between("b"u8.ToArray(), new byte[1]), KeyAccess.Write),
+        ];
+        Apply(
+            store,
+            new AuthChange(0, IsEnabled: true)
+            {
+                Puts =
+                [
+                    new AuthRole("ops", permissions, AdminPermissions.Members),
+                    new AuthAccount("admin", IsToken: false, 2, "AQAAAAIAAzRQ", 1, 0, ["root", "ops"]),
+                    new AuthAccount("ci", IsToken: true, 3, "hash", 1, 0, ["ops"]),
+                ],
+            }.Encode()
+        );
         byte[] file = await SaveAsync(store);
 
         Assert.NotNull((await RestoreAsync(file)).View.Table<AuthView>().FindToken("ci"));
-        Assert.Matches("(?s)passwords of 'admin'.*refuse 'ci'.*roles 'ops'.*no user with the role root", (await RunAsync("inspect", Saved)).Error);
+        Assert.Matches(
+            "(?s)passwords of 'admin'.*refuse 'ci'.*roles 'ops'.*no user with the role root",
+            (await RunAsync("inspect", Saved)).Error
+        );
 
         // After etcd has used the file, the annex may still be there. It is out of date.
         (Shell.Ran ran, KvView view) = await RestoreAsync(file[..^32], "--skip-hash-check");
         Assert.Matches("(?s)its own part is ignored.*passwords of 'admin'", ran.Error);
         AuthView etcd = view.Table<AuthView>();
         AuthAccount admin = Assert.Single(etcd.Accounts);
-        Assert.Equal((true, AuthAccount.LockedSecret, "ops,root"), (etcd.IsEnabled, admin.Secret, string.Join(',', admin.Roles)));
+        Assert.Equal(
+            (true, AuthAccount.LockedSecret, "ops,root"),
+            (etcd.IsEnabled, admin.Secret, string.Join(',', admin.Roles))
+        );
         Assert.Equal(["\0  Read"], Permissions(etcd.FindRole("ops")!));
     }
 
@@ -183,7 +228,10 @@ public sealed class EtcdSnapshotTests : IDisposable
         Apply(store, PutCommand.Encode("k"u8, new byte[2 << 20]));
         byte[] file = await SaveAsync(store);
 
-        Assert.Matches("(?s)2097152 bytes.*valueBytesMax.*--tls-client-auth required", (await RestoreAsync(file[..^300], "--skip-hash-check")).Ran.Error);
+        Assert.Matches(
+            "(?s)2097152 bytes.*valueBytesMax.*--tls-client-auth required",
+            (await RestoreAsync(file[..^300], "--skip-hash-check")).Ran.Error
+        );
         Assert.DoesNotContain("warning", (await RestoreAsync(file)).Ran.Error);
     }
 
@@ -207,9 +255,12 @@ public sealed class EtcdSnapshotTests : IDisposable
     [InlineData(3, "a", "")]
     [InlineData(-1, "a", "")]
     public void Permission_ThatAllowsNothingInEtcd_IsNotConverted(long type, string key, string end) =>
-        Assert.Null(new EtcdPermission(type, Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(end)).ToKeyPermission());
+        Assert.Null(
+            new EtcdPermission(type, Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(end)).ToKeyPermission()
+        );
 
-    private static string PathOf(string name) => Path.Combine(Repository.Root, "tests/RaftStore.Server.Tests/Kvctl/Snapshots/Files", $"{name}.db.gz");
+    private static string PathOf(string name) =>
+        Path.Combine(Repository.Root, "tests/RaftStore.Server.Tests/Kvctl/Snapshots/Files", $"{name}.db.gz");
 
     private static byte[] Sample(string name)
     {
@@ -234,7 +285,8 @@ public sealed class EtcdSnapshotTests : IDisposable
         return bytes.ToArray();
     }
 
-    private static void Apply(KvStore store, ReadOnlyMemory<byte> command) => store.ApplyNext(command.Span, clusterTimeMs: 0);
+    private static void Apply(KvStore store, ReadOnlyMemory<byte> command) =>
+        store.ApplyNext(command.Span, clusterTimeMs: 0);
 
     private static async Task<byte[]> SaveAsync(KvStore store)
     {
@@ -242,15 +294,25 @@ public sealed class EtcdSnapshotTests : IDisposable
         SnapshotMetadata metadata = new(new EntryId(store.Current.AppliedIndex, 1), 0, members, 0);
         using CapturedState captured = new(store.Current.OpenReader(), metadata, default);
         using MemoryStream file = new();
-        await EtcdSnapshotWriter.WriteAsync(captured, new ClusterId(0xAB), piece => file.WriteAsync(piece).AsTask(), CancellationToken.None);
+        await EtcdSnapshotWriter.WriteAsync(
+            captured,
+            new ClusterId(0xAB),
+            piece => file.WriteAsync(piece).AsTask(),
+            CancellationToken.None
+        );
         return file.ToArray();
     }
 
-    private static IEnumerable<string> Keys(KvView view) => view.ItemsAt(view.Revision).Select(item =>
-        $"{Encoding.UTF8.GetString(item.Key.Span)} {item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease} {item.Value.Length}");
+    private static IEnumerable<string> Keys(KvView view) =>
+        view.ItemsAt(view.Revision)
+            .Select(item =>
+                $"{Encoding.UTF8.GetString(item.Key.Span)} {item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease} {item.Value.Length}"
+            );
 
-    private static IEnumerable<string> Permissions(AuthRole role) => role.Permissions.Select(granted =>
-        $"{Encoding.UTF8.GetString(granted.Keys.Start.Span)} {Encoding.UTF8.GetString(granted.Keys.End.GetValueOrDefault().Span)} {granted.Access}");
+    private static IEnumerable<string> Permissions(AuthRole role) =>
+        role.Permissions.Select(granted =>
+            $"{Encoding.UTF8.GetString(granted.Keys.Start.Span)} {Encoding.UTF8.GetString(granted.Keys.End.GetValueOrDefault().Span)} {granted.Access}"
+        );
 
     private static Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(["snapshot", .. args]);
 
@@ -259,7 +321,9 @@ public sealed class EtcdSnapshotTests : IDisposable
         await File.WriteAllBytesAsync(Saved, file);
         Shell.Ran ran = await RunAsync(["restore", Saved, "--data", Data, "--bump-revision", "0", .. options]);
         ran.AssertOk();
-        KvView view = BackupFile.Load(new PosixFileSystem(), Directory.GetFiles(Data, "*.snap", SearchOption.AllDirectories).Single()).Current;
+        KvView view = BackupFile
+            .Load(new PosixFileSystem(), Directory.GetFiles(Data, "*.snap", SearchOption.AllDirectories).Single())
+            .Current;
         Directory.Delete(Data, recursive: true);
         return (ran, view);
     }
@@ -267,7 +331,13 @@ public sealed class EtcdSnapshotTests : IDisposable
     private async Task AssertRefusedAsync(byte[] file, string reason, params string[] options)
     {
         await File.WriteAllBytesAsync(Saved, file);
-        foreach (Shell.Ran ran in new[] { await RunAsync(["inspect", Saved, .. options]), await RunAsync(["restore", Saved, "--data", Data, .. options]) })
+        foreach (
+            Shell.Ran ran in new[]
+            {
+                await RunAsync(["inspect", Saved, .. options]),
+                await RunAsync(["restore", Saved, "--data", Data, .. options]),
+            }
+        )
         {
             ran.AssertExit(6, "");
             Assert.Matches(@"offset \d+: ", ran.Error);

@@ -42,7 +42,14 @@ public sealed class SnapshotCommandTests : IDisposable
         using var busy = new ScriptedServer(Reply.Problem(503, "overloaded", outcome: null, "Retry-After: 1"));
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
-        Shell.Ran ran = await Shell.RunAsync([busy.Endpoint, server.Endpoint], "snapshot", "save", File, "--consistency", "stale");
+        Shell.Ran ran = await Shell.RunAsync(
+            [busy.Endpoint, server.Endpoint],
+            "snapshot",
+            "save",
+            File,
+            "--consistency",
+            "stale"
+        );
 
         Assert.Equal(0, ran.Code);
         Assert.Single(server.Requests, request => request.Target == "/v1/snapshot?consistency=stale");
@@ -60,7 +67,8 @@ public sealed class SnapshotCommandTests : IDisposable
         ran.AssertReports(2, "000000000000000b");
         Assert.Empty(_directory.GetFiles());
 
-        static ScriptedServer OfCluster(string id) => new(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3", $"RaftStore-Cluster: {id}"));
+        static ScriptedServer OfCluster(string id) =>
+            new(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3", $"RaftStore-Cluster: {id}"));
     }
 
     [Fact]
@@ -74,7 +82,10 @@ public sealed class SnapshotCommandTests : IDisposable
 
         ran.AssertReports(4, "kvctl: snapshot save: ");
         Assert.Contains("closed the connection after", ran.Error);
-        Assert.Equal("the last backup", await System.IO.File.ReadAllTextAsync(Assert.Single(_directory.GetFiles()).FullName));
+        Assert.Equal(
+            "the last backup",
+            await System.IO.File.ReadAllTextAsync(Assert.Single(_directory.GetFiles()).FullName)
+        );
     }
 
     [Fact]
@@ -97,7 +108,12 @@ public sealed class SnapshotCommandTests : IDisposable
     public async Task Save_NoNodeRespondsOrDirectoryMissing_ExplainsIt()
     {
         Shell.Ran nobody = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "snapshot", "save", File);
-        Shell.Ran nowhere = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "snapshot", "save", Path.Combine(_directory.FullName, "none", "x"));
+        Shell.Ran nowhere = await Shell.RunAsync(
+            [ScriptedServer.RefusingEndpoint()],
+            "snapshot",
+            "save",
+            Path.Combine(_directory.FullName, "none", "x")
+        );
 
         Assert.Equal((4, 2), (nobody.Code, nowhere.Code));
         Assert.Contains("refused the connection", nobody.Error);
@@ -140,7 +156,8 @@ public sealed class SnapshotCommandTests : IDisposable
         }
     }
 
-    // Defect: as root, "snapshot save /dev/full" replaced the device. A link to one makes this test harmless if it fails.
+    // Defect: as root, "snapshot save /dev/full" replaced the device. A link to one makes this test harmless if it
+    // fails.
     [Fact]
     public async Task Save_Device_IsRefusedUnchanged()
     {
@@ -166,7 +183,21 @@ public sealed class SnapshotCommandTests : IDisposable
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
         Shell.Ran ran = await Shell.RunAsync(
-            ["snapshot", "save", file, "-o", format, "--token-file", "-", "--endpoints", $"{server.Endpoint}", "--timeout", "80s"], "secret\n"u8.ToArray());
+            [
+                "snapshot",
+                "save",
+                file,
+                "-o",
+                format,
+                "--token-file",
+                "-",
+                "--endpoints",
+                $"{server.Endpoint}",
+                "--timeout",
+                "80s",
+            ],
+            "secret\n"u8.ToArray()
+        );
 
         ran.AssertReports(0, said);
         Assert.Equal(Snapshot(), ran.Output);
@@ -178,7 +209,11 @@ public sealed class SnapshotCommandTests : IDisposable
     {
         byte[] whole = Snapshot();
         Reply complete = Reply.Binary(whole, "RaftStore-Revision: 3");
-        List<(Reply Reply, int Code)> cases = [(complete.CutAt(complete.Bytes.Length - 1), 4), (Reply.Binary(whole[..10], "RaftStore-Revision: 3"), 6)];
+        List<(Reply Reply, int Code)> cases =
+        [
+            (complete.CutAt(complete.Bytes.Length - 1), 4),
+            (Reply.Binary(whole[..10], "RaftStore-Revision: 3"), 6),
+        ];
         foreach (int place in new[] { 0, whole.Length / 2, whole.Length - 50, whole.Length - 1 })
         {
             byte[] damaged = [.. whole];
@@ -204,9 +239,17 @@ public sealed class SnapshotCommandTests : IDisposable
     {
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
         StringWriter errors = new();
-        CommandIo io = new() { Input = Stream.Null, Output = new BrokenPipe(), Error = errors };
+        CommandIo io = new()
+        {
+            Input = Stream.Null,
+            Output = new BrokenPipe(),
+            Error = errors,
+        };
 
-        int code = await CommandRunner.RunAsync(["snapshot", "save", "-", "--endpoints", $"{server.Endpoint}", "--timeout", "80s"], io);
+        int code = await CommandRunner.RunAsync(
+            ["snapshot", "save", "-", "--endpoints", $"{server.Endpoint}", "--timeout", "80s"],
+            io
+        );
 
         Assert.Equal(4, code);
         Assert.Contains("what was written to standard output is incomplete", errors.ToString());
@@ -222,7 +265,14 @@ public sealed class SnapshotCommandTests : IDisposable
     {
         StringWriter errors = new();
         MemoryStream output = new();
-        CommandIo io = new() { Input = Stream.Null, Output = output, Error = errors, IsOutputTerminal = true, ReadSecret = () => "" };
+        CommandIo io = new()
+        {
+            Input = Stream.Null,
+            Output = output,
+            Error = errors,
+            IsOutputTerminal = true,
+            ReadSecret = () => "",
+        };
 
         int code = await CommandRunner.RunAsync(line.Split(' '), io);
 
@@ -236,7 +286,10 @@ public sealed class SnapshotCommandTests : IDisposable
         await ProgramResult.RunAsync("mkfifo", File);
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
-        Shell.Ran[] ran = await Task.WhenAll(Shell.RunAsync(server, "snapshot", "save", File), Offline("snapshot", "restore", File, "--data", Data));
+        Shell.Ran[] ran = await Task.WhenAll(
+            Shell.RunAsync(server, "snapshot", "save", File),
+            Offline("snapshot", "restore", File, "--data", Data)
+        );
 
         Assert.All(ran, one => one.AssertOk());
         Assert.StartsWith($"saved revision 3 to {File}: ", ran[0].Text);
@@ -253,7 +306,11 @@ public sealed class SnapshotCommandTests : IDisposable
         }
 
         string kvctl = $"cat '{File}' | TMPDIR=/proc '{ServerProgram.DotnetPath}' '{ServerProgram.KvctlPath}' snapshot";
-        ProgramResult ran = await ProgramResult.RunAsync("sh", "-c", $"{kvctl} inspect - && {kvctl} restore /dev/stdin --data '{Data}'");
+        ProgramResult ran = await ProgramResult.RunAsync(
+            "sh",
+            "-c",
+            $"{kvctl} inspect - && {kvctl} restore /dev/stdin --data '{Data}'"
+        );
 
         Assert.True(ran.Code == 0, ran.Printed);
         Assert.Contains("every checksum matches\nrestored revision 3", ran.Output);
@@ -269,14 +326,25 @@ public sealed class SnapshotCommandTests : IDisposable
         Shell.Ran json = await Offline("snapshot", "inspect", File, "-o", "json");
 
         Assert.Equal(0, text.Code);
-        foreach (string fact in new[] { "00000000000000ab", "7 of term 3", "revision            3\n", "keys                2\n",
-            "n1 (id 1) at 127.0.0.1:7501", "every checksum matches" })
+        foreach (
+            string fact in new[]
+            {
+                "00000000000000ab",
+                "7 of term 3",
+                "revision            3\n",
+                "keys                2\n",
+                "n1 (id 1) at 127.0.0.1:7501",
+                "every checksum matches",
+            }
+        )
         {
             Assert.Contains(fact, text.Text);
         }
 
-        Assert.Contains("\"clusterId\":\"00000000000000ab\",\"index\":7,\"term\":3,\"revision\":3,\"compactedRevision\":0,\"keys\":2,\"versions\":2",
-            json.Text);
+        Assert.Contains(
+            "\"clusterId\":\"00000000000000ab\",\"index\":7,\"term\":3,\"revision\":3,\"compactedRevision\":0,\"keys\":2,\"versions\":2",
+            json.Text
+        );
     }
 
     [Fact]
@@ -331,7 +399,19 @@ public sealed class SnapshotCommandTests : IDisposable
         await System.IO.File.WriteAllBytesAsync(File, Snapshot());
         Directory.CreateDirectory(Data);
 
-        Shell.Ran ran = await Offline("snapshot", "restore", File, "--data", Data, "--name", "east-1", "--peer", "10.0.0.1:7500", "--bump-revision", "1000");
+        Shell.Ran ran = await Offline(
+            "snapshot",
+            "restore",
+            File,
+            "--data",
+            Data,
+            "--name",
+            "east-1",
+            "--peer",
+            "10.0.0.1:7500",
+            "--bump-revision",
+            "1000"
+        );
 
         Assert.Equal(0, ran.Code);
         Assert.Contains("restored revision 3 of cluster 00000000000000ab: 2 keys\n", ran.Text);
@@ -367,7 +447,16 @@ public sealed class SnapshotCommandTests : IDisposable
     private static byte[] Snapshot()
     {
         KvStore store = new();
-        byte[][] log = [[], PutCommand.Encode("a"u8, Encoding.UTF8.GetBytes(new string('x', 300))), [], PutCommand.Encode("b"u8, "2"u8), [], [], []];
+        byte[][] log =
+        [
+            [],
+            PutCommand.Encode("a"u8, Encoding.UTF8.GetBytes(new string('x', 300))),
+            [],
+            PutCommand.Encode("b"u8, "2"u8),
+            [],
+            [],
+            [],
+        ];
         for (int i = 0; i < log.Length; i++)
         {
             store.Apply(i + 1, clusterTimeMs: 10 * i, log[i]);
@@ -376,7 +465,11 @@ public sealed class SnapshotCommandTests : IDisposable
         store.Publish();
         Raft.Membership.Configuration members = new([new Member(N1, "n1", "127.0.0.1:7501", "")]);
         using MemoryStream bytes = new();
-        using SnapshotEncoder encoder = new(new ClusterId(0xAB), new SnapshotMetadata(new EntryId(7, 3), 60, members, 0), bytes.Write);
+        using SnapshotEncoder encoder = new(
+            new ClusterId(0xAB),
+            new SnapshotMetadata(new EntryId(7, 3), 60, members, 0),
+            bytes.Write
+        );
         store.Current.WriteSnapshot(encoder);
         encoder.Complete();
         return bytes.ToArray();

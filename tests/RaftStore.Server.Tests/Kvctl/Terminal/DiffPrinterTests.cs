@@ -18,20 +18,27 @@ public sealed class DiffPrinterTests
     [InlineData("a\n", "a\r\n", Head + "@@ -1,1 +1,1 @@\n-a\n+a\\r\n")]
     [InlineData("\\r", "\r", Head + "Values differ: 2 bytes before, 1 byte after\n")]
     [InlineData("a", "a\0", Head + "Binary values differ: 1 byte before, 2 bytes after\n")]
-    public void Print_TwoValues_ShowsEveryDifference(string? before, string? after, string expected) => Assert.Equal(expected, Print(before, after));
+    public void Print_TwoValues_ShowsEveryDifference(string? before, string? after, string expected) =>
+        Assert.Equal(expected, Print(before, after));
 
     [Theory]
     [InlineData("a\n", "b\n", 6000)]
     [InlineData("aa", "bb", 40_000)]
     public void Print_VeryLargeChange_IsOneLine(string before, string after, int times) =>
-        Assert.Equal($"{Head}Large values differ: {2 * times} bytes before, {2 * times} bytes after\n", Print(Repeat(before, times), Repeat(after, times)));
+        Assert.Equal(
+            $"{Head}Large values differ: {2 * times} bytes before, {2 * times} bytes after\n",
+            Print(Repeat(before, times), Repeat(after, times))
+        );
 
     [Fact]
     public void Print_SmallChangeOfALongValue_IsShown()
     {
         string lines = Repeat("x\n", 6000);
 
-        Assert.Equal(Head + "@@ -5998,7 +5998,7 @@\n x\n x\n x\n-a\n+b\n x\n x\n x\n", Print($"{lines}a\n{lines}", $"{lines}b\n{lines}"));
+        Assert.Equal(
+            Head + "@@ -5998,7 +5998,7 @@\n x\n x\n x\n-a\n+b\n x\n x\n x\n",
+            Print($"{lines}a\n{lines}", $"{lines}b\n{lines}")
+        );
     }
 
     private static string Repeat(string text, int times) => string.Concat(Enumerable.Repeat(text, times));
@@ -39,7 +46,17 @@ public sealed class DiffPrinterTests
     private static string Print(string? before, string? after)
     {
         using MemoryStream output = new();
-        DiffPrinter.Print(new CommandIo { Input = Stream.Null, Output = output, Error = TextWriter.Null }, "k"u8, Bytes(before), Bytes(after));
+        DiffPrinter.Print(
+            new CommandIo
+            {
+                Input = Stream.Null,
+                Output = output,
+                Error = TextWriter.Null,
+            },
+            "k"u8,
+            Bytes(before),
+            Bytes(after)
+        );
         return Encoding.UTF8.GetString(output.ToArray());
 
         static byte[]? Bytes(string? text) => text is null ? null : Encoding.UTF8.GetBytes(text);

@@ -44,9 +44,13 @@ public sealed class HostileServerTests
     public async Task Command_HostileServer_PrintsNoControlCharacters(string line)
     {
         using var good = new ScriptedServer(Respond);
-        using var bad = new ScriptedServer(
-            _ => Reply.Json(503,
-            $$$"""{"type":"urn:raftstore:error:{{{Bad}}}","title":"{{{Bad}}}","status":503,"detail":"{{{Bad}}}","leader":"{{{Bad}}}","outcome":"not-applied"}""", "RaftStore-Leader: x\u001b[2J"));
+        using var bad = new ScriptedServer(_ =>
+            Reply.Json(
+                503,
+                $$$"""{"type":"urn:raftstore:error:{{{Bad}}}","title":"{{{Bad}}}","status":503,"detail":"{{{Bad}}}","leader":"{{{Bad}}}","outcome":"not-applied"}""",
+                "RaftStore-Leader: x\u001b[2J"
+            )
+        );
         foreach (ScriptedServer server in new[] { good, bad })
         {
             string[] args = [.. line.Split(' '), "--timeout", "300ms", "--endpoints", server.Endpoint.ToString()];
@@ -69,43 +73,74 @@ public sealed class HostileServerTests
     {
         using var server = new ScriptedServer(Respond);
 
-        Shell.Ran ran = await Shell.RunAsync(["get", "k", "--endpoints", server.Endpoint.ToString()], [], isTerminal: true, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(
+            ["get", "k", "--endpoints", server.Endpoint.ToString()],
+            [],
+            isTerminal: true,
+            _ => null
+        );
 
         Assert.Equal("x\\u{1b}[2J\\u{9b}2J\\u{7f}\\u{202e}y\n", ran.Text);
     }
 
-    private static bool IsUnsafe(char character) => (char.IsControl(character) && character is not ('\n' or '\t' or '\r')) || character is '\u202e';
+    private static bool IsUnsafe(char character) =>
+        (char.IsControl(character) && character is not ('\n' or '\t' or '\r')) || character is '\u202e';
 
     private static Reply Respond(ScriptedRequest request)
     {
         string path = request.Target.Split('?')[0];
         return (request.Method, path) switch
         {
-            ("GET", "/v1/kv") => Reply.Json(200,
-                $$$"""{"revision":9,"count":1,"more":false,"items":[{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":9,"version":1}]}"""),
-            ("GET", "/v1/kv/k") => Reply.Value(Encoding.UTF8.GetString(Convert.FromBase64String(BadValue)), 9, "ETag: \"9\"",
-                "RaftStore-Time: 2020-01-01T00:00:00.000Z", "RaftStore-Author: user:x%1B%5B2J"),
+            ("GET", "/v1/kv") => Reply.Json(
+                200,
+                $$$"""{"revision":9,"count":1,"more":false,"items":[{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":9,"version":1}]}"""
+            ),
+            ("GET", "/v1/kv/k") => Reply.Value(
+                Encoding.UTF8.GetString(Convert.FromBase64String(BadValue)),
+                9,
+                "ETag: \"9\"",
+                "RaftStore-Time: 2020-01-01T00:00:00.000Z",
+                "RaftStore-Author: user:x%1B%5B2J"
+            ),
             (_, "/v1/revision") => Reply.Json(200, """{"revision":9,"compactedRevision":3}"""),
-            (_, "/v1/changes") => Reply.Json(200,
-                $$$"""{"since":3,"revisions":[{"revision":9,"time":"2020-01-01T00:00:00Z","author":"{{{Bad}}}","authorKind":"{{{Bad}}}","puts":0,"deletes":9,"commonPrefix":"{{{BadValue}}}","changes":[{"type":"delete","key":"{{{BadValue}}}","version":0,"valueBytes":0}]}]}"""),
-            (_, "/v1/diff") => Reply.Json(200,
-                $$$"""{"from":3,"to":9,"changes":[{"after":{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":9,"version":1}}]}"""),
-            (_, "/v1/revert") => Reply.Json(200, $$$"""{"revision":9,"to":3,"puts":1,"deletes":0,"leased":1,"leasedKeys":["{{{BadValue}}}"]}"""),
-            ("PUT", _) => Reply.Json(200,
-                $$$"""{"revision":9,"version":1,"prev":{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":8,"version":1}}"""),
-            ("DELETE", "/v1/kv/k")
-                => Reply.Json(200,
-                $$$"""{"revision":9,"deleted":1,"prev":{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":8,"version":1}}"""),
-            (_, "/v1/status") => Reply.Json(200,
-                $$$"""{"id":"1","name":"{{{Bad}}}","phase":"quarantined","detail":"{{{Bad}}}","role":"leader","term":4,"leader":"{{{Bad}}}","commitIndex":1,"appliedIndex":1,"revision":1,"keys":1,"version":"{{{Bad}}}","stateHash":{"index":1000,"hash":"{{{Bad}}}"}}"""),
-            (_, "/v1/cluster") => Reply.Json(200,
-                $$$"""{"clusterId":"{{{Bad}}}","leader":"{{{Bad}}}","term":4,"commitIndex":1,"members":[{"id":"1","name":"{{{Bad}}}","role":"voter","peer":"{{{Bad}}}","client":"{{{Bad}}}","healthy":true},{"id":"2","name":"n2{{{Bad}}}","role":"{{{Bad}}}","peer":"{{{Bad}}}","client":null,"healthy":false}]}"""),
+            (_, "/v1/changes") => Reply.Json(
+                200,
+                $$$"""{"since":3,"revisions":[{"revision":9,"time":"2020-01-01T00:00:00Z","author":"{{{Bad}}}","authorKind":"{{{Bad}}}","puts":0,"deletes":9,"commonPrefix":"{{{BadValue}}}","changes":[{"type":"delete","key":"{{{BadValue}}}","version":0,"valueBytes":0}]}]}"""
+            ),
+            (_, "/v1/diff") => Reply.Json(
+                200,
+                $$$"""{"from":3,"to":9,"changes":[{"after":{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":9,"version":1}}]}"""
+            ),
+            (_, "/v1/revert") => Reply.Json(
+                200,
+                $$$"""{"revision":9,"to":3,"puts":1,"deletes":0,"leased":1,"leasedKeys":["{{{BadValue}}}"]}"""
+            ),
+            ("PUT", _) => Reply.Json(
+                200,
+                $$$"""{"revision":9,"version":1,"prev":{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":8,"version":1}}"""
+            ),
+            ("DELETE", "/v1/kv/k") => Reply.Json(
+                200,
+                $$$"""{"revision":9,"deleted":1,"prev":{"key":"{{{BadValue}}}","value":"{{{BadValue}}}","createRevision":1,"modRevision":8,"version":1}}"""
+            ),
+            (_, "/v1/status") => Reply.Json(
+                200,
+                $$$"""{"id":"1","name":"{{{Bad}}}","phase":"quarantined","detail":"{{{Bad}}}","role":"leader","term":4,"leader":"{{{Bad}}}","commitIndex":1,"appliedIndex":1,"revision":1,"keys":1,"version":"{{{Bad}}}","stateHash":{"index":1000,"hash":"{{{Bad}}}"}}"""
+            ),
+            (_, "/v1/cluster") => Reply.Json(
+                200,
+                $$$"""{"clusterId":"{{{Bad}}}","leader":"{{{Bad}}}","term":4,"commitIndex":1,"members":[{"id":"1","name":"{{{Bad}}}","role":"voter","peer":"{{{Bad}}}","client":"{{{Bad}}}","healthy":true},{"id":"2","name":"n2{{{Bad}}}","role":"{{{Bad}}}","peer":"{{{Bad}}}","client":null,"healthy":false}]}"""
+            ),
             (_, "/v1/cluster/settings") => Reply.Json(200, $$$"""{"{{{Bad}}}":"{{{Bad}}}"}"""),
-            (_, "/v1/faults") => Reply.Json(200,
-                $$$"""{"to":[{"peer":"{{{Bad}}}","drop":true,"delayMs":0}],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}"""),
+            (_, "/v1/faults") => Reply.Json(
+                200,
+                $$$"""{"to":[{"peer":"{{{Bad}}}","drop":true,"delayMs":0}],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}"""
+            ),
             (_, "/v1/compact") => Reply.Json(200, """{"revision":9,"compactedRevision":3}"""),
-            _ => Reply.Json(200,
-                $$$"""{"id":"2","name":"{{{Bad}}}","role":"{{{Bad}}}","stage":"{{{Bad}}}","peer":"{{{Bad}}}","client":"{{{Bad}}}","leader":"{{{Bad}}}","term":5}"""),
+            _ => Reply.Json(
+                200,
+                $$$"""{"id":"2","name":"{{{Bad}}}","role":"{{{Bad}}}","stage":"{{{Bad}}}","peer":"{{{Bad}}}","client":"{{{Bad}}}","leader":"{{{Bad}}}","term":5}"""
+            ),
         };
     }
 }

@@ -13,7 +13,12 @@ public sealed class OutputTests
     public async Task Help_OutputFails_PrintsAtMostOneLine(int error, int code, string said)
     {
         StringWriter errors = new();
-        CommandIo io = new() { Input = Stream.Null, Output = new FailingOutput(error), Error = errors };
+        CommandIo io = new()
+        {
+            Input = Stream.Null,
+            Output = new FailingOutput(error),
+            Error = errors,
+        };
 
         Assert.Equal((code, said), (await CommandRunner.RunAsync(["--help"], io), errors.ToString().TrimEnd()));
     }

@@ -4,10 +4,19 @@ using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
-/// <summary>The parts of <c>/v1/auth</c> that concern issuers: their list, the access file, and single sign-on.</summary>
-internal sealed class AccessEndpoints(AuthService auth, AccessService access, SignOnService signOn, CommonHeaders common)
+/// <summary>
+/// The parts of <c>/v1/auth</c> that concern issuers: their list, the access file, and single sign-on.
+/// </summary>
+internal sealed class AccessEndpoints(
+    AuthService auth,
+    AccessService access,
+    SignOnService signOn,
+    CommonHeaders common
+)
 {
-    /// <summary>The longest access file. It has room for all the records that a cluster may have, at 400 bytes each.</summary>
+    /// <summary>
+    /// The longest access file. It has room for all the records that a cluster may have, at 400 bytes each.
+    /// </summary>
     private const int MaxFileBytes = 4 << 20;
 
     private static readonly JsonLimits FileLimits = new(MaxDepth: 12, MaxItems: 10 * AuthView.MaxRecords);
@@ -15,21 +24,39 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Auth", "auth", RequiredPermission.Auth);
-        routes.MapGetAndHead("/v1/auth/issuers", auth.Show(common, rules => new IssuerList([.. rules.Issuers.Select(AccessJson.ToIssuerInfo)], rules.Revision)))
+        routes
+            .MapGetAndHead(
+                "/v1/auth/issuers",
+                auth.Show(common, rules => new IssuerList(
+                    [.. rules.Issuers.Select(AccessJson.ToIssuerInfo)],
+                    rules.Revision
+                ))
+            )
             .Describe<IssuerList>("List the issuers whose tokens are logins");
-        routes.MapDelete("/v1/auth/issuers/{name}", DeleteIssuerAsync)
+        routes
+            .MapDelete("/v1/auth/issuers/{name}", DeleteIssuerAsync)
             .Describe<NameResponse>("Delete an issuer, and the people who have signed on there");
-        routes.MapGetAndHead("/v1/auth/access", auth.Show(common, AccessJson.ToFile))
+        routes
+            .MapGetAndHead("/v1/auth/access", auth.Show(common, AccessJson.ToFile))
             .Describe<AccessFile>("Read all roles, users and issuers, without secrets");
-        routes.MapPost<ApplyAccessRequest>("/v1/auth/access", ApplyAsync, FileLimits).WithBodyLimit(BodyLimits.Json(MaxFileBytes))
-            .Describe<ApplyAccessRequest, ApplyAccessResponse>("Create or change roles, users and issuers, in one change");
+        routes
+            .MapPost<ApplyAccessRequest>("/v1/auth/access", ApplyAsync, FileLimits)
+            .WithBodyLimit(BodyLimits.Json(MaxFileBytes))
+            .Describe<ApplyAccessRequest, ApplyAccessResponse>(
+                "Create or change roles, users and issuers, in one change"
+            );
 
         RouteGroupBuilder anonymous = app.MapApiGroup("Auth", "login", RequiredPermission.None);
-        anonymous.MapGetAndHead("/v1/auth/sign-on", (context, _) => new(Write(context, new SignOnProviders(signOn.Providers))))
+        anonymous
+            .MapGetAndHead("/v1/auth/sign-on", (context, _) =>
+                new(Write(context, new SignOnProviders(signOn.Providers)))
+            )
             .Describe<SignOnProviders>("List the issuers at which people can sign on");
-        anonymous.MapPost<SignOnStartRequest>("/v1/auth/sign-on/start", StartSignOnAsync)
+        anonymous
+            .MapPost<SignOnStartRequest>("/v1/auth/sign-on/start", StartSignOnAsync)
             .Describe<SignOnStartRequest, SignOnStart>("Begin a single sign-on");
-        anonymous.MapPost<SignOnFinishRequest>("/v1/auth/sign-on/finish", FinishSignOnAsync)
+        anonymous
+            .MapPost<SignOnFinishRequest>("/v1/auth/sign-on/finish", FinishSignOnAsync)
             .Describe<SignOnFinishRequest, NewTokenResponse>("Exchange an issuer's code for a token");
     }
 
@@ -37,8 +64,12 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
     private async ValueTask<Problem?> DeleteIssuerAsync(HttpContext context, ApiRequest request)
     {
         string name = AuthJson.NameIn(request);
-        Problem? refused = AuthJson.CheckName(name) ?? await auth.ChangeAsync(request.Call, rules => rules.FindIssuer(name) is { } issuer
-            ? AccessPlan.RemoveIssuer(rules, issuer) : AuthChangeResult.Refuse(ProblemType.IssuerNotFound, $"There is no issuer '{name}'."));
+        Problem? refused = AuthJson.CheckName(name)
+            ?? await auth.ChangeAsync(request.Call, rules =>
+                rules.FindIssuer(name) is { } issuer
+                    ? AccessPlan.RemoveIssuer(rules, issuer)
+                    : AuthChangeResult.Refuse(ProblemType.IssuerNotFound, $"There is no issuer '{name}'.")
+            );
         return refused ?? Write(context, new NameResponse(name));
     }
 
@@ -50,7 +81,12 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
             return invalid;
         }
 
-        (ApplyAccessResponse? result, Problem? refused) = await access.ApplyAsync(request.Call, wanted, body.DryRun, body.Revision);
+        (ApplyAccessResponse? result, Problem? refused) = await access.ApplyAsync(
+            request.Call,
+            wanted,
+            body.DryRun,
+            body.Revision
+        );
         return refused ?? Write(context, result!);
     }
 
@@ -62,7 +98,11 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
     }
 
     /// <summary>Handles <c>POST /v1/auth/sign-on/finish</c>.</summary>
-    private async ValueTask<Problem?> FinishSignOnAsync(HttpContext context, ApiRequest request, SignOnFinishRequest body)
+    private async ValueTask<Problem?> FinishSignOnAsync(
+        HttpContext context,
+        ApiRequest request,
+        SignOnFinishRequest body
+    )
     {
         (NewTokenResponse? login, Problem? refused) = await signOn.FinishAsync(request.Call, body);
         return refused ?? Write(context, login!);

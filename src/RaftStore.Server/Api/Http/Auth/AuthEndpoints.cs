@@ -11,7 +11,10 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
     private static Problem NoRole(string name) => new(ProblemType.RoleNotFound, $"There is no role '{name}'.");
 
-    /// <summary>Reads the name from the path. Only new names are validated, because names created through etcd's API may have any characters.</summary>
+    /// <summary>
+    /// Reads the name from the path. Only new names are validated, because names created through etcd's API may have
+    /// any characters.
+    /// </summary>
     private Problem? NameIn(ApiRequest request, out string name)
     {
         name = AuthJson.NameIn(request);
@@ -21,44 +24,60 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Auth", "auth", RequiredPermission.Auth);
-        routes.MapGetAndHead("/v1/auth", StatusAsync).RequirePermission(RequiredPermission.None)
+        routes
+            .MapGetAndHead("/v1/auth", StatusAsync)
+            .RequirePermission(RequiredPermission.None)
             .Describe<AuthStatus>("Show whether authentication is enabled");
-        routes.MapPost("/v1/auth/enable", (context, request) => SwitchAsync(context, request, isOn: true))
+        routes
+            .MapPost("/v1/auth/enable", (context, request) => SwitchAsync(context, request, isOn: true))
             .Describe<AuthStatus>("Enable authentication");
-        routes.MapPost("/v1/auth/disable", (context, request) => SwitchAsync(context, request, isOn: false))
+        routes
+            .MapPost("/v1/auth/disable", (context, request) => SwitchAsync(context, request, isOn: false))
             .Describe<AuthStatus>("Disable authentication");
-        routes.MapPost<LoginRequest>("/v1/auth/login", LogInAsync).RequirePermission(RequiredPermission.None).WithMetricName("login")
+        routes
+            .MapPost<LoginRequest>("/v1/auth/login", LogInAsync)
+            .RequirePermission(RequiredPermission.None)
+            .WithMetricName("login")
             .Describe<LoginRequest, NewTokenResponse>("Exchange a password for a token");
 
-        routes.MapGetAndHead("/v1/auth/users", auth.Show(common, AuthJson.ToUserList))
+        routes
+            .MapGetAndHead("/v1/auth/users", auth.Show(common, AuthJson.ToUserList))
             .Describe<UserList>("List the users");
-        RouteGroupBuilder user = routes.MapGroup("").RequirePermission(RequiredPermission.Auth | RequiredPermission.OrSelf);
-        user.MapGetAndHead("/v1/auth/users/{name}", HandleUserAsync)
-            .Describe<UserInfo>("Read a user");
+        RouteGroupBuilder user = routes
+            .MapGroup("")
+            .RequirePermission(RequiredPermission.Auth | RequiredPermission.OrSelf);
+        user.MapGetAndHead("/v1/auth/users/{name}", HandleUserAsync).Describe<UserInfo>("Read a user");
         user.MapPut("/v1/auth/users/{name}", HandleUserAsync)
-            .Describe<PutUserRequest, NameResponse>("Create or change a user", [Parameters.IfMatch, Parameters.IfNoneMatch]);
-        user.MapDelete("/v1/auth/users/{name}", HandleUserAsync)
-            .Describe<NameResponse>("Delete a user");
+            .Describe<PutUserRequest, NameResponse>(
+                "Create or change a user",
+                [Parameters.IfMatch, Parameters.IfNoneMatch]
+            );
+        user.MapDelete("/v1/auth/users/{name}", HandleUserAsync).Describe<NameResponse>("Delete a user");
 
-        routes.MapGetAndHead("/v1/auth/roles", auth.Show(common, rules => new RoleList([.. rules.Roles.Select(AuthJson.ToRoleInfo)])))
+        routes
+            .MapGetAndHead(
+                "/v1/auth/roles",
+                auth.Show(common, rules => new RoleList([.. rules.Roles.Select(AuthJson.ToRoleInfo)]))
+            )
             .Describe<RoleList>("List the roles");
-        routes.MapGetAndHead("/v1/auth/roles/{name}", HandleRoleAsync)
-            .Describe<RoleInfo>("Read a role");
-        routes.MapPut("/v1/auth/roles/{name}", HandleRoleAsync)
+        routes.MapGetAndHead("/v1/auth/roles/{name}", HandleRoleAsync).Describe<RoleInfo>("Read a role");
+        routes
+            .MapPut("/v1/auth/roles/{name}", HandleRoleAsync)
             .Describe<PutRoleRequest, NameResponse>("Create or change a role");
-        routes.MapDelete("/v1/auth/roles/{name}", HandleRoleAsync)
-            .Describe<NameResponse>("Delete a role");
+        routes.MapDelete("/v1/auth/roles/{name}", HandleRoleAsync).Describe<NameResponse>("Delete a role");
 
-        routes.MapGetAndHead("/v1/auth/tokens", auth.Show(common, AuthJson.ToTokenList))
+        routes
+            .MapGetAndHead("/v1/auth/tokens", auth.Show(common, AuthJson.ToTokenList))
             .Describe<TokenList>("List the tokens");
-        routes.MapPost<CreateTokenRequest>("/v1/auth/tokens", CreateTokenAsync)
+        routes
+            .MapPost<CreateTokenRequest>("/v1/auth/tokens", CreateTokenAsync)
             .Describe<CreateTokenRequest, NewTokenResponse>("Create a token for a machine");
-        routes.MapDelete("/v1/auth/tokens/{name}", DeleteTokenAsync)
-            .Describe<NameResponse>("Delete a token");
+        routes.MapDelete("/v1/auth/tokens/{name}", DeleteTokenAsync).Describe<NameResponse>("Delete a token");
     }
 
     /// <summary>Handles <c>GET /v1/auth</c>.</summary>
-    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => new(Write(context, new AuthStatus(auth.IsEnabled)));
+    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) =>
+        new(Write(context, new AuthStatus(auth.IsEnabled)));
 
     /// <summary>Handles <c>POST /v1/auth/enable</c> and <c>/disable</c>.</summary>
     private async ValueTask<Problem?> SwitchAsync(HttpContext context, ApiRequest request, bool isOn) =>
@@ -67,7 +86,12 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     /// <summary>Handles <c>POST /v1/auth/login</c>.</summary>
     private async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request, LoginRequest body)
     {
-        (NewToken? made, Problem? refused) = await auth.LogInAsync(request.Call, body.User, body.Password, context.RequestAborted);
+        (NewToken? made, Problem? refused) = await auth.LogInAsync(
+            request.Call,
+            body.User,
+            body.Password,
+            context.RequestAborted
+        );
         return refused ?? Write(context, AuthJson.ToResponse(made!));
     }
 
@@ -77,13 +101,15 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         if (NameIn(request, out string name) is { } malformed)
         {
             // This error tells that there is no such user.
-            return (await auth.ReadAsync(request.Call with { Permission = RequiredPermission.Auth })).Problem ?? malformed;
+            return (await auth.ReadAsync(request.Call with { Permission = RequiredPermission.Auth })).Problem
+                ?? malformed;
         }
 
         if (HttpMethods.IsPut(context.Request.Method))
         {
             (PutUserRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutUserRequest>(context, request);
-            return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) ?? invalid
+            return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition)
+                ?? invalid
                 ?? await auth.PutUserAsync(request.Call, name, body.Password, body.Roles, condition.Kind)
                 ?? Write(context, new NameResponse(name));
         }
@@ -91,11 +117,22 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         request = request with { Permission = RequiredPermission.Auth };
         if (HttpMethods.IsDelete(context.Request.Method))
         {
-            return await RemoveAsync(context, request, name, rules => rules.FindUser(name) ?? rules.FindPerson(name), NoUser(name));
+            return await RemoveAsync(
+                context,
+                request,
+                name,
+                rules => rules.FindUser(name) ?? rules.FindPerson(name),
+                NoUser(name)
+            );
         }
 
         (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? ((rules!.FindUser(name) ?? rules.FindPerson(name)) is { } user ? Write(context, AuthJson.ToUserInfo(user)) : NoUser(name));
+        return refused
+            ?? (
+                (rules!.FindUser(name) ?? rules.FindPerson(name)) is { } user
+                    ? Write(context, AuthJson.ToUserInfo(user))
+                    : NoUser(name)
+            );
     }
 
     /// <summary>Handles <c>/v1/auth/roles/{name}</c>.</summary>
@@ -116,20 +153,24 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         {
             (PutRoleRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutRoleRequest>(context, request);
             AuthRole changed = null!;
-            return invalid ?? AuthJson.Validate(body, name, out changed)
+            return invalid
+                ?? AuthJson.Validate(body, name, out changed)
                 ?? await auth.ChangeAsync(request.Call, rules => AuthChangeResult.Put(rules, changed))
                 ?? Write(context, new NameResponse(name));
         }
 
         if (HttpMethods.IsDelete(context.Request.Method))
         {
-            return await auth.ChangeAsync(request.Call,
-                rules => rules.FindRole(name) is { } role ? AuthService.RemoveRole(rules, role) : new AuthChangeResult(null, NoRole(name)))
-                ?? Write(context, new NameResponse(name));
+            return await auth.ChangeAsync(request.Call, rules =>
+                rules.FindRole(name) is { } role
+                    ? AuthService.RemoveRole(rules, role)
+                    : new AuthChangeResult(null, NoRole(name))
+            ) ?? Write(context, new NameResponse(name));
         }
 
         (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? (rules!.FindRole(name) is { } found ? Write(context, AuthJson.ToRoleInfo(found)) : NoRole(name));
+        return refused
+            ?? (rules!.FindRole(name) is { } found ? Write(context, AuthJson.ToRoleInfo(found)) : NoRole(name));
     }
 
     /// <summary>Handles <c>POST /v1/auth/tokens</c>.</summary>
@@ -140,18 +181,37 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             return malformed;
         }
 
-        (NewToken? made, Problem? refused) = await auth.MakeTokenAsync(request.Call, body.Name, body.Roles ?? [], ttlMs);
+        (NewToken? made, Problem? refused) = await auth.MakeTokenAsync(
+            request.Call,
+            body.Name,
+            body.Roles ?? [],
+            ttlMs
+        );
         return refused ?? Write(context, AuthJson.ToResponse(made!, body.Name));
     }
 
     /// <summary>Handles <c>DELETE /v1/auth/tokens/{name}</c>.</summary>
-    private async ValueTask<Problem?> DeleteTokenAsync(HttpContext context, ApiRequest request) => NameIn(request, out string name)
-        ?? await RemoveAsync(context, request, name, rules => rules.FindToken(name), new Problem(ProblemType.TokenNotFound, $"There is no token '{name}'."));
+    private async ValueTask<Problem?> DeleteTokenAsync(HttpContext context, ApiRequest request) =>
+        NameIn(request, out string name)
+        ?? await RemoveAsync(
+            context,
+            request,
+            name,
+            rules => rules.FindToken(name),
+            new Problem(ProblemType.TokenNotFound, $"There is no token '{name}'.")
+        );
 
-    private async ValueTask<Problem?> RemoveAsync(HttpContext context, ApiRequest request, string name, Func<AuthView, AuthRecord?> find, Problem missing)
+    private async ValueTask<Problem?> RemoveAsync(
+        HttpContext context,
+        ApiRequest request,
+        string name,
+        Func<AuthView, AuthRecord?> find,
+        Problem missing
+    )
     {
-        Problem? refused = await auth.ChangeAsync(
-            request.Call, rules => find(rules) is { } found ? AuthChangeResult.Remove(rules, found) : new AuthChangeResult(null, missing));
+        Problem? refused = await auth.ChangeAsync(request.Call, rules =>
+            find(rules) is { } found ? AuthChangeResult.Remove(rules, found) : new AuthChangeResult(null, missing)
+        );
         return refused ?? Write(context, new NameResponse(name));
     }
 

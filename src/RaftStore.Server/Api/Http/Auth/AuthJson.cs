@@ -6,7 +6,10 @@ using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
-/// <summary>Converts users, roles and tokens between the store's types and the API's types. Secrets are never copied to the API's types.</summary>
+/// <summary>
+/// Converts users, roles and tokens between the store's types and the API's types. Secrets are never copied to the
+/// API's types.
+/// </summary>
 internal static class AuthJson
 {
     /// <summary>Ten years.</summary>
@@ -15,8 +18,9 @@ internal static class AuthJson
     /// <summary>The names of the access levels, indexed by <see cref="KeyAccess"/>.</summary>
     private static readonly string[] AccessNames = ["", "read", "write", "readwrite"];
 
-    private static readonly Dictionary<string, AdminPermissions> AdminByName =
-        Enum.GetValues<AdminPermissions>().Where(one => int.IsPow2((int)one)).ToDictionary(one => one.ToString().ToLowerInvariant());
+    private static readonly Dictionary<string, AdminPermissions> AdminByName = Enum.GetValues<AdminPermissions>()
+        .Where(one => int.IsPow2((int)one))
+        .ToDictionary(one => one.ToString().ToLowerInvariant());
 
     /// <summary>The last segment of a request's path, decoded.</summary>
     public static string NameIn(ApiRequest request)
@@ -33,17 +37,24 @@ internal static class AuthJson
         return common.WriteJson(response, body);
     }
 
-    /// <summary>A handler that reads the access rules, and responds with what <paramref name="select"/> makes of them.</summary>
-    public static ApiHandler Show<T>(this AuthService auth, CommonHeaders common, Func<AuthView, T> select) => async (context, request) =>
-    {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? common.WriteUncachedJson(context.Response, select(rules!));
-    };
+    /// <summary>
+    /// A handler that reads the access rules, and responds with what <paramref name="select"/> makes of them.
+    /// </summary>
+    public static ApiHandler Show<T>(this AuthService auth, CommonHeaders common, Func<AuthView, T> select) =>
+        async (context, request) =>
+        {
+            (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
+            return refused ?? common.WriteUncachedJson(context.Response, select(rules!));
+        };
 
     /// <summary>Checks the name of a user, a role, a token or an issuer.</summary>
     /// <returns>The error, or null.</returns>
-    public static Problem? CheckName(string name) => AuthRecord.IsPlainName(name) ? null
-        : JsonBody.Invalid($"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-', and not only dots; '{name}' does not.");
+    public static Problem? CheckName(string name) =>
+        AuthRecord.IsPlainName(name)
+            ? null
+            : JsonBody.Invalid(
+                $"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-', and not only dots; '{name}' does not."
+            );
 
     /// <summary>Validates a request to create a token.</summary>
     /// <param name="ttlMs">The token's lifetime in milliseconds; 0 if the token never expires.</param>
@@ -52,7 +63,8 @@ internal static class AuthJson
     {
         ttlMs = 0;
         return body.Ttl is null || (ApiDuration.TryParse(body.Ttl, out ttlMs) && ttlMs is > 0 and <= MaxTokenTtlMs)
-            ? CheckName(body.Name) : JsonBody.Invalid("'ttl' must be a whole number with ms, s, m or h, such as 720h, and at most 87600h.");
+            ? CheckName(body.Name)
+            : JsonBody.Invalid("'ttl' must be a whole number with ms, s, m or h, such as 720h, and at most 87600h.");
     }
 
     /// <summary>Checks the permissions of a role.</summary>
@@ -62,34 +74,48 @@ internal static class AuthJson
         KeyPermission?[] permissions = [.. (body.Permissions ?? []).Select(ToPermission)];
         IReadOnlyList<string> admin = body.Admin ?? [];
         role = new AuthRole(
-            name, [.. permissions.OfType<KeyPermission>()], admin.Aggregate(default(AdminPermissions), (all, one) => all | AdminByName.GetValueOrDefault(one)));
+            name,
+            [.. permissions.OfType<KeyPermission>()],
+            admin.Aggregate(default(AdminPermissions), (all, one) => all | AdminByName.GetValueOrDefault(one))
+        );
         if (role.Permissions.Count < permissions.Length)
         {
             return JsonBody.Invalid(
                 "Each of the 'permissions' needs \"access\": \"read\", \"write\" or \"readwrite\", and the keys: \"key\", \"prefix\", or \"start\" and "
-                + "\"end\". The forms \"key64\", \"prefix64\", \"start64\" and \"end64\" take base64url.");
+                    + "\"end\". The forms \"key64\", \"prefix64\", \"start64\" and \"end64\" take base64url."
+            );
         }
 
-        return admin.All(AdminByName.ContainsKey) ? null : JsonBody.Invalid($"'admin' must be a list of these: {string.Join(", ", AdminByName.Keys)}.");
+        return admin.All(AdminByName.ContainsKey)
+            ? null
+            : JsonBody.Invalid($"'admin' must be a list of these: {string.Join(", ", AdminByName.Keys)}.");
     }
 
     public static UserInfo ToUserInfo(AuthAccount user) => new(user.Name, user.Roles, user.HasPassword, user.Issuer);
 
-    public static UserList ToUserList(AuthView rules) => new([.. rules.Accounts.Where(account => !account.IsToken).Select(ToUserInfo)]);
+    public static UserList ToUserList(AuthView rules) =>
+        new([.. rules.Accounts.Where(account => !account.IsToken).Select(ToUserInfo)]);
 
     public static TokenList ToTokenList(AuthView rules) =>
-        new([.. rules.Accounts.Where(account => account.IsToken).Select(token => new TokenInfo(token.Name, token.Roles, ToTime(token.ExpiresMs)))]);
+        new([
+            .. rules
+                .Accounts.Where(account => account.IsToken)
+                .Select(token => new TokenInfo(token.Name, token.Roles, ToTime(token.ExpiresMs))),
+        ]);
 
-    public static NewTokenResponse ToResponse(NewToken token, string? name = null) => new(token.Token, ToTime(token.ExpiresMs), name);
+    public static NewTokenResponse ToResponse(NewToken token, string? name = null) =>
+        new(token.Token, ToTime(token.ExpiresMs), name);
 
-    public static RoleInfo ToRoleInfo(AuthRole role) => new()
-    {
-        Name = role.Name,
-        Permissions = [.. role.Permissions.Select(ToRolePermission)],
-        Admin = [.. AdminByName.Where(one => role.Admin.HasFlag(one.Value)).Select(one => one.Key)],
-    };
+    public static RoleInfo ToRoleInfo(AuthRole role) =>
+        new()
+        {
+            Name = role.Name,
+            Permissions = [.. role.Permissions.Select(ToRolePermission)],
+            Admin = [.. AdminByName.Where(one => role.Admin.HasFlag(one.Value)).Select(one => one.Key)],
+        };
 
-    private static DateTimeOffset? ToTime(long unixMs) => unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
+    private static DateTimeOffset? ToTime(long unixMs) =>
+        unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
 
     private static RolePermission ToRolePermission(KeyPermission permission)
     {
@@ -100,7 +126,10 @@ internal static class AuthJson
         return keys switch
         {
             _ when keys.IsSameAs(KeyRange.Only(keys.Start)) => new(Key: start, Key64: start64) { Access = access },
-            _ when keys.IsSameAs(KeyRange.Prefix(keys.Start)) => new(Prefix: start, Prefix64: start64) { Access = access },
+            _ when keys.IsSameAs(KeyRange.Prefix(keys.Start)) => new(Prefix: start, Prefix64: start64)
+            {
+                Access = access,
+            },
             _ => new(Start: start, Start64: start64, End: end, End64: end64) { Access = access },
         };
     }
@@ -109,7 +138,12 @@ internal static class AuthJson
     private static KeyPermission? ToPermission(RolePermission json)
     {
         bool isValid = true;
-        var bounds = (Decode(json.Key, json.Key64), Decode(json.Prefix, json.Prefix64), Decode(json.Start, json.Start64), Decode(json.End, json.End64));
+        var bounds = (
+            Decode(json.Key, json.Key64),
+            Decode(json.Prefix, json.Prefix64),
+            Decode(json.Start, json.Start64),
+            Decode(json.End, json.End64)
+        );
         KeyRange? keys = bounds switch
         {
             ({ Length: > 0 } key, null, null, null) => KeyRange.Only(key),
@@ -119,12 +153,17 @@ internal static class AuthJson
             _ => null,
         };
         int access = Array.IndexOf(AccessNames, json.Access);
-        return isValid && access > 0 && keys is { IsEmpty: false } range ? new KeyPermission(range, (KeyAccess)access) : null;
+        return isValid && access > 0 && keys is { IsEmpty: false } range
+            ? new KeyPermission(range, (KeyAccess)access)
+            : null;
 
         byte[]? Decode(string? text, string? base64)
         {
             isValid &= base64 is null || (text is null && Base64Url.IsValid(base64));
-            byte[]? bytes = text is not null ? Encoding.UTF8.GetBytes(text) : isValid && base64 is not null ? Base64Url.DecodeFromChars(base64) : null;
+            byte[]? bytes =
+                text is not null ? Encoding.UTF8.GetBytes(text)
+                : isValid && base64 is not null ? Base64Url.DecodeFromChars(base64)
+                : null;
             isValid &= bytes is not { Length: > HardLimits.MaxKeyBytes };
             return bytes;
         }

@@ -7,22 +7,37 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Dashboard;
 
-/// <summary><c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser needs to reach only one node.
-/// Fault injection does not apply to proxied requests. Thread-safe.</summary>
-/// <remarks>A proxied request has only the caller's permissions. The caller's <c>Authorization</c> header is forwarded to the member. The proxy presents this
-/// node's peer certificate only if the client port requires a certificate. The peer certificate gives the request no permissions on the target
-/// member.</remarks>
-internal sealed class MemberProxy(NodeService node, Authorizer permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
+/// <summary>
+/// <c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser
+/// needs to reach only one node. Fault injection does not apply to proxied requests. Thread-safe.
+/// </summary>
+/// <remarks>
+/// A proxied request has only the caller's permissions. The caller's <c>Authorization</c> header is forwarded to the
+/// member. The proxy presents this node's peer certificate only if the client port requires a certificate. The peer
+/// certificate gives the request no permissions on the target member.
+/// </remarks>
+internal sealed class MemberProxy(
+    NodeService node,
+    Authorizer permissions,
+    BodyReader bodies,
+    CommonHeaders common,
+    ServerSettings settings
+) : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
 
-    /// <summary>The size limit for a member's response: about ten times the size of the metrics, which are the largest response.</summary>
+    /// <summary>
+    /// The size limit for a member's response: about ten times the size of the metrics, which are the largest response.
+    /// </summary>
     private const int MaxResponseBytes = 1 << 20;
 
     /// <summary>Limits the sockets and buffers that dashboards can use, per member.</summary>
     private const int MaxConnections = 4;
 
-    /// <summary>The timeout for a proxied request. A healthy member responds at once, or after waiting at most 500 ms for the leader.</summary>
+    /// <summary>
+    /// The timeout for a proxied request. A healthy member responds at once, or after waiting at most 500 ms for the
+    /// leader.
+    /// </summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -31,7 +46,8 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
 
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Dashboard", "ui", RequiredPermission.Authenticated).RequireNodeState(RequiredNodeState.None);
+        RouteGroupBuilder routes = app.MapApiGroup("Dashboard", "ui", RequiredPermission.Authenticated)
+            .RequireNodeState(RequiredNodeState.None);
         routes.MapGet("/ui/proxy/{member}/{**path}", ForwardAsync);
         routes.MapPost("/ui/proxy/{member}/{**path}", ForwardAsync);
         routes.MapDelete("/ui/proxy/{member}/{**path}", ForwardAsync);
@@ -42,9 +58,20 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
     {
         string[] parts = request.Target.Path[Prefix.Length..].ToString().Split('/', 2);
         (string id, string path, string method) = (parts[0], parts[1], context.Request.Method);
-        if ((method, path) is not (("GET", "v1/status" or "v1/cluster" or "v1/events" or "v1/traffic" or "metrics") or (_, "v1/faults")))
+        if (
+            (method, path)
+            is not (
+
+                ("GET", "v1/status" or "v1/cluster" or "v1/events" or "v1/traffic" or "metrics")
+                or
+                (_, "v1/faults")
+            )
+        )
         {
-            return new Problem(ProblemType.NotFound, "The proxy serves v1/faults, and reads of v1/status, v1/cluster, v1/events, v1/traffic and metrics.");
+            return new Problem(
+                ProblemType.NotFound,
+                "The proxy serves v1/faults, and reads of v1/status, v1/cluster, v1/events, v1/traffic and metrics."
+            );
         }
 
         if (node.Members?.Members.FirstOrDefault(known => known.Id.ToString() == id) is not { } member)
@@ -53,30 +80,48 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
         }
 
         // Credentials that arrived over TLS must not be forwarded in plain text.
-        if (!Uri.TryCreate($"{member.ClientAddress}/{path}", UriKind.Absolute, out Uri? url)
-            || !(url.Scheme == Uri.UriSchemeHttps || (url.Scheme == Uri.UriSchemeHttp && settings.Tls is null)))
+        if (
+            !Uri.TryCreate($"{member.ClientAddress}/{path}", UriKind.Absolute, out Uri? url)
+            || !(url.Scheme == Uri.UriSchemeHttps || (url.Scheme == Uri.UriSchemeHttp && settings.Tls is null))
+        )
         {
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
-        // A client certificate cannot be forwarded. If the caller has only a certificate, ask the caller to log in, because the target member would just report
-        // missing credentials.
+        // A client certificate cannot be forwarded. If the caller has only a certificate, ask the caller to log in,
+        // because the target member would just report missing credentials.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
-        if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
+        if (
+            credentials is null
+            && settings.Tls is not null
+            && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null)
+        )
         {
-            return new Problem(ProblemType.Unauthenticated, $"{settings.Name} cannot pass your certificate on. Log in with a password or a token.");
+            return new Problem(
+                ProblemType.Unauthenticated,
+                $"{settings.Name} cannot pass your certificate on. Log in with a password or a token."
+            );
         }
 
         using BodyBuffer body = new();
-        if ((Parameter.CheckQuery(request.Target, [])
-            ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)) is { } refused)
+        if (
+            (
+                Parameter.CheckQuery(request.Target, [])
+                ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)
+            ) is
+            { } refused
+        )
         {
             return refused;
         }
 
         using HttpRequestMessage forwarded = new(HttpMethod.Parse(method), url);
         forwarded.Content = HttpMethods.IsPost(method)
-            ? new ByteArrayContent(body.Bytes.ToArray()) { Headers = { ContentType = new MediaTypeHeaderValue(MediaTypes.Json) } } : null;
+            ? new ByteArrayContent(body.Bytes.ToArray())
+            {
+                Headers = { ContentType = new MediaTypeHeaderValue(MediaTypes.Json) },
+            }
+            : null;
         forwarded.Headers.Add(CommonHeaders.ClusterHeader, common.ClusterText);
         forwarded.Headers.Add(RequestAuthenticator.ProxiedHeader, "true");
         if (credentials is not null)
@@ -98,34 +143,61 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
         try
         {
             using HttpResponseMessage response = await CurrentClient().SendAsync(forwarded, context.RequestAborted);
-            if (!response.Headers.TryGetValues(CommonHeaders.NodeHeader, out IEnumerable<string>? responder) || !responder.SequenceEqual([name]))
+            if (
+                !response.Headers.TryGetValues(CommonHeaders.NodeHeader, out IEnumerable<string>? responder)
+                || !responder.SequenceEqual([name])
+            )
             {
-                return Unreachable($"Another server responds at {address}. Check --advertise of {name}.") with { IsOutcomeUnknown = true };
+                return Unreachable($"Another server responds at {address}. Check --advertise of {name}.") with
+                {
+                    IsOutcomeUnknown = true,
+                };
             }
 
-            // Allow only plain text or JSON, so that a browser never renders a member's response as a page in this node's origin.
+            // Allow only plain text or JSON, so that a browser never renders a member's response as a page in this
+            // node's origin.
             common.Apply(context.Response);
             context.Response.StatusCode = (int)response.StatusCode;
             context.Response.Headers.XContentTypeOptions = "nosniff";
-            FixedLengthBody.Write(context.Response,
-                response.Content.Headers.ContentType?.MediaType == "text/plain" ? "text/plain; charset=utf-8" : MediaTypes.Json,
-                await response.Content.ReadAsByteArrayAsync(context.RequestAborted));
+            FixedLengthBody.Write(
+                context.Response,
+                response.Content.Headers.ContentType?.MediaType == "text/plain"
+                    ? "text/plain; charset=utf-8"
+                    : MediaTypes.Json,
+                await response.Content.ReadAsByteArrayAsync(context.RequestAborted)
+            );
             return null;
         }
         catch (HttpRequestException failure) when (failure.InnerException is AuthenticationException)
         {
-            return new Problem(ProblemType.Forbidden, $"{settings.Name} has no TLS connection to {address}: {failure.GetBaseException().Message.TrimEnd('.')}. "
-                + $"The --tls-cert of {name} must cover that host, and come from a CA in --peer-tls-ca.");
+            return new Problem(
+                ProblemType.Forbidden,
+                $"{settings.Name} has no TLS connection to {address}: {failure.GetBaseException().Message.TrimEnd('.')}. "
+                    + $"The --tls-cert of {name} must cover that host, and come from a CA in --peer-tls-ca."
+            );
         }
-        catch (Exception failure) when (failure is HttpRequestException or SocketException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception failure)
+            when (failure
+                    is HttpRequestException
+                        or SocketException
+                        or OperationCanceledException
+                        or ObjectDisposedException
+            )
         {
-            string reason = failure is HttpRequestException or SocketException ? failure.GetBaseException().Message.TrimEnd('.') : "timeout";
-            return Unreachable($"{settings.Name} cannot reach {name} at {address}: {reason}.") with { IsOutcomeUnknown = true };
+            string reason = failure is HttpRequestException or SocketException
+                ? failure.GetBaseException().Message.TrimEnd('.')
+                : "timeout";
+            return Unreachable($"{settings.Name} cannot reach {name} at {address}: {reason}.") with
+            {
+                IsOutcomeUnknown = true,
+            };
         }
     }
 
-    /// <summary>Returns the HTTP client, which is recreated when the peer certificates change. Like <c>--join</c>, the HTTP client trusts the CAs of
-    /// <c>--peer-tls-ca</c> if that flag is set, and the system's CAs otherwise.</summary>
+    /// <summary>
+    /// Returns the HTTP client, which is recreated when the peer certificates change. Like <c>--join</c>, the HTTP
+    /// client trusts the CAs of <c>--peer-tls-ca</c> if that flag is set, and the system's CAs otherwise.
+    /// </summary>
     private HttpClient CurrentClient()
     {
         TlsCredentials? certificates = node.PeerCertificates?.Current;
@@ -144,11 +216,16 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
                 if (certificates is not null)
                 {
                     handler.SslOptions.Trust(certificates.Authorities!);
-                    handler.SslOptions.ClientCertificateContext = settings.RequiresClientCertificates ? certificates.Certificate : null;
+                    handler.SslOptions.ClientCertificateContext = settings.RequiresClientCertificates
+                        ? certificates.Certificate
+                        : null;
                 }
 
                 _client?.Dispose();
-                (_client, _certificates) = (new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxResponseBytes }, certificates);
+                (_client, _certificates) = (
+                    new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxResponseBytes },
+                    certificates
+                );
             }
 
             return _client;

@@ -17,17 +17,28 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Leases", "leases", RequiredPermission.Authenticated);
-        routes.MapGet("/v1/leases", ListAsync)
+        routes
+            .MapGet("/v1/leases", ListAsync)
             .Describe<LeaseList>("List the leases", [Parameters.LeaseLimit, Parameters.Consistency]);
-        routes.MapPost<GrantLeaseRequest>("/v1/leases", GrantAsync)
+        routes
+            .MapPost<GrantLeaseRequest>("/v1/leases", GrantAsync)
             .Describe<GrantLeaseRequest, LeaseInfo>("Grant a lease");
-        routes.MapGet("/v1/leases/{lease}", GetAsync)
-            .Describe<LeaseInfo>("Read a lease", [Parameters.LeaseKeys, Parameters.LeaseLimit, Parameters.Encoding, Parameters.Consistency]);
-        routes.MapDelete("/v1/leases/{lease}", RevokeAsync)
+        routes
+            .MapGet("/v1/leases/{lease}", GetAsync)
+            .Describe<LeaseInfo>(
+                "Read a lease",
+                [Parameters.LeaseKeys, Parameters.LeaseLimit, Parameters.Encoding, Parameters.Consistency]
+            );
+        routes
+            .MapDelete("/v1/leases/{lease}", RevokeAsync)
             .Describe<DeleteResponse>("Revoke a lease and delete its keys");
-        routes.MapPost("/v1/leases/{lease}/keepalive", KeepAliveAsync).WithMetricName("keepalive")
+        routes
+            .MapPost("/v1/leases/{lease}/keepalive", KeepAliveAsync)
+            .WithMetricName("keepalive")
             .Describe<LeaseInfo>("Renew a lease");
-        routes.MapPost("/v1/sessions", OpenSessionAsync).WithMetricName("sessions")
+        routes
+            .MapPost("/v1/sessions", OpenSessionAsync)
+            .WithMetricName("sessions")
             .Describe<LeaseInfo>("Open a session for idempotency keys");
     }
 
@@ -43,14 +54,21 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
-    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the retention time for the results of idempotent writes.</summary>
+    /// <summary>
+    /// Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the retention time for the results of
+    /// idempotent writes.
+    /// </summary>
     private async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, Idempotency.RememberedMs, IsSession: true));
+        ChangeOutcome outcome = await store.WriteAsync(
+            request.Call,
+            new GrantLeaseCommand(0, Idempotency.RememberedMs, IsSession: true)
+        );
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
-    private static Problem NotFound(string id) => new(ProblemType.LeaseNotFound, $"There is no lease {id}. It may have ended.");
+    private static Problem NotFound(string id) =>
+        new(ProblemType.LeaseNotFound, $"There is no lease {id}. It may have ended.");
 
     private static bool TryParseId(string text, out long id) =>
         long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out id) && id != 0;
@@ -58,16 +76,28 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     private static Problem? ParseId(RequestTarget target, out long id)
     {
         string text = target.Path[Prefix.Length..].ToString().Split('/')[0];
-        return TryParseId(text, out id) ? null : new Problem(ProblemType.LeaseNotFound, $"There is no lease '{text}': an id is a whole number other than 0.");
+        return TryParseId(text, out id)
+            ? null
+            : new Problem(
+                ProblemType.LeaseNotFound,
+                $"There is no lease '{text}': an id is a whole number other than 0."
+            );
     }
 
-    /// <summary>Writes a <see cref="LeaseInfo"/> without its closing brace. Leases and their keys are streamed, because there can be millions.</summary>
+    /// <summary>
+    /// Writes a <see cref="LeaseInfo"/> without its closing brace. Leases and their keys are streamed, because there
+    /// can be millions.
+    /// </summary>
     private static void WriteLease(PipeWriter writer, KvLease lease, long remainingMs)
     {
         string remaining = ApiDuration.Format(remainingMs);
         Encoding.ASCII.GetBytes(
-            string.Create(CultureInfo.InvariantCulture, $"{{\"id\":\"{lease.Id}\",\"ttl\":\"{ApiDuration.Format(lease.TtlMs)}\",\"remaining\":\"{remaining}\""),
-            writer);
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{{\"id\":\"{lease.Id}\",\"ttl\":\"{ApiDuration.Format(lease.TtlMs)}\",\"remaining\":\"{remaining}\""
+            ),
+            writer
+        );
     }
 
     /// <summary>Writes the lease's keys. Plain strings are used only if every key is valid UTF-8.</summary>
@@ -75,7 +105,11 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     {
         PipeWriter writer = response.BodyWriter;
         bool plain = utf8 && lease.Keys.Take(limit).All(key => Utf8.IsValid(key));
-        writer.Write(!utf8 ? ",\"keys\":"u8 : plain ? ",\"encoding\":\"utf8\",\"keys\":"u8 : ",\"encoding\":\"base64\",\"keys\":"u8);
+        writer.Write(
+            !utf8 ? ",\"keys\":"u8
+            : plain ? ",\"encoding\":\"utf8\",\"keys\":"u8
+            : ",\"encoding\":\"base64\",\"keys\":"u8
+        );
         await WriteLimitedAsync(response, lease.Keys.Take(limit), lease.Keys.Count > limit, key =>
         {
             writer.WriteShortString(key, plain);
@@ -84,7 +118,12 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     }
 
     /// <summary>Writes items as a list, and then whether there are more.</summary>
-    private static async ValueTask WriteLimitedAsync<T>(HttpResponse response, IEnumerable<T> items, bool hasMore, Func<T, ValueTask<bool>> writeItem)
+    private static async ValueTask WriteLimitedAsync<T>(
+        HttpResponse response,
+        IEnumerable<T> items,
+        bool hasMore,
+        Func<T, ValueTask<bool>> writeItem
+    )
     {
         bool isOpen = await response.WriteListAsync(items.ToAsyncEnumerable(), writeItem);
         response.BodyWriter.Write(isOpen && hasMore ? ",\"more\":true"u8 : ""u8);
@@ -119,7 +158,11 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
 
         ChangeOutcome outcome = await leases.RevokeAsync(request.Call, id);
         return outcome.Problem
-            ?? common.WriteJson(context.Response, new DeleteResponse(outcome.Result.Revision, outcome.Result.Deleted), outcome.Result.Revision);
+            ?? common.WriteJson(
+                context.Response,
+                new DeleteResponse(outcome.Result.Revision, outcome.Result.Deleted),
+                outcome.Result.Revision
+            );
     }
 
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
@@ -147,7 +190,10 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         {
             view.Demand(lease);
             request.Audit?.NoteKeysOf(lease, KeyAccess.Read);
-            if (Hold(context, lease.Keys.Take(LimitOf(request)).Select(key => key.Length), lease.KeyBytes) is { } overloaded)
+            if (
+                Hold(context, lease.Keys.Take(LimitOf(request)).Select(key => key.Length), lease.KeyBytes) is
+                { } overloaded
+            )
             {
                 return overloaded;
             }
@@ -175,14 +221,21 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
 
         KvView view = read.View!;
         LeasesView table = view.Table<LeasesView>();
-        if (Hold(context, table.All.Take(LimitOf(request)).Select(_ => LeaseJsonBytes), table.MemoryBytes) is { } overloaded)
+        if (
+            Hold(context, table.All.Take(LimitOf(request)).Select(_ => LeaseJsonBytes), table.MemoryBytes) is
+            { } overloaded
+        )
         {
             return overloaded;
         }
 
         PipeWriter writer = Begin(context.Response, view);
         writer.Write("{\"leases\":"u8);
-        IEnumerable<(KvLease Lease, Task<long> RemainingMs)> items = leases.WithRemainingTime(request.Call, view, table.All.Take(LimitOf(request)));
+        IEnumerable<(KvLease Lease, Task<long> RemainingMs)> items = leases.WithRemainingTime(
+            request.Call,
+            view,
+            table.All.Take(LimitOf(request))
+        );
         await WriteLimitedAsync(context.Response, items, table.LeaseCount > LimitOf(request), async item =>
         {
             WriteLease(writer, item.Lease, await item.RemainingMs);
@@ -193,14 +246,19 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
         return null;
     }
 
-    /// <summary>Charges the memory that a long response keeps alive: a slow client's leases stay in memory even after they have ended.</summary>
+    /// <summary>
+    /// Charges the memory that a long response keeps alive: a slow client's leases stay in memory even after they have
+    /// ended.
+    /// </summary>
     /// <param name="itemBytes">The size of each item of the response.</param>
     /// <returns>Null, or the error to respond with.</returns>
     private Problem? Hold(HttpContext context, IEnumerable<int> itemBytes, long keptBytes)
     {
         long responseBytes = 0;
         bool isLong = itemBytes.Any(bytes => (responseBytes += bytes) > ResponseMemoryLimiter.ChunkBytes);
-        return isLong ? store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes)) : null;
+        return isLong
+            ? store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes))
+            : null;
     }
 
     private PipeWriter Begin(HttpResponse response, KvView view)
@@ -213,6 +271,10 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     private Problem? WriteGrant(HttpContext context, KvResult result)
     {
         LeaseGrant lease = result.Lease!.Value;
-        return common.WriteJson(context.Response, new LeaseInfo(lease.Id, ApiDuration.Format(lease.TtlMs)), result.Revision);
+        return common.WriteJson(
+            context.Response,
+            new LeaseInfo(lease.Id, ApiDuration.Format(lease.TtlMs)),
+            result.Revision
+        );
     }
 }

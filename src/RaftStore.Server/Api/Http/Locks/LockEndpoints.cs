@@ -14,12 +14,20 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Locks", "locks", RequiredPermission.Keys);
-        routes.MapGet("/v1/locks/{**name}", HandleAsync).AsLongRunning()
-            .Describe<LockInfo>("Show who holds a lock, or wait until a detached claim holds it",
-                [Parameters.Consistency, Parameters.ClaimLease, Parameters.Wait]);
-        routes.MapPost("/v1/locks/{**name}", HandleAsync).AsLongRunning().WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
+        routes
+            .MapGet("/v1/locks/{**name}", HandleAsync)
+            .AsLongRunning()
+            .Describe<LockInfo>(
+                "Show who holds a lock, or wait until a detached claim holds it",
+                [Parameters.Consistency, Parameters.ClaimLease, Parameters.Wait]
+            );
+        routes
+            .MapPost("/v1/locks/{**name}", HandleAsync)
+            .AsLongRunning()
+            .WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
             .Describe<AcquireLockRequest, LockInfo>("Acquire a lock");
-        routes.MapDelete("/v1/locks/{**name}", HandleAsync)
+        routes
+            .MapDelete("/v1/locks/{**name}", HandleAsync)
             .Describe<NameResponse>("Release a lock", [Parameters.Token]);
     }
 
@@ -27,8 +35,12 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
     {
         if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string text))
         {
-            return ValueTask.FromResult<Problem?>(new Problem(ProblemType.InvalidKey,
-                $"A lock's name has 1 to {LockClaim.MaxTextBytes} bytes of UTF-8, percent-encoded, and no zero byte."));
+            return ValueTask.FromResult<Problem?>(
+                new Problem(
+                    ProblemType.InvalidKey,
+                    $"A lock's name has 1 to {LockClaim.MaxTextBytes} bytes of UTF-8, percent-encoded, and no zero byte."
+                )
+            );
         }
 
         byte[] name = Encoding.UTF8.GetBytes(text);
@@ -48,7 +60,10 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
 
     private async ValueTask<Problem?> AcquireAsync(HttpContext context, ApiRequest request, byte[] name)
     {
-        (AcquireLockRequest body, Problem? unreadable) = await bodies.ReadJsonAsync<AcquireLockRequest>(context, request);
+        (AcquireLockRequest body, Problem? unreadable) = await bodies.ReadJsonAsync<AcquireLockRequest>(
+            context,
+            request
+        );
         if (unreadable is not null)
         {
             return unreadable;
@@ -76,7 +91,10 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
             return Respond(context.Response, await locks.JoinAsync(request.Call, wanted));
         }
 
-        return Respond(context.Response, await locks.AcquireAsync(request.Call, wanted, waitMs, context.RequestAborted));
+        return Respond(
+            context.Response,
+            await locks.AcquireAsync(request.Call, wanted, waitMs, context.RequestAborted)
+        );
     }
 
     private async ValueTask<Problem?> WaitAsync(HttpContext context, ApiRequest request, byte[] name)
@@ -127,7 +145,10 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
 
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request, byte[] name)
     {
-        using ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target)) { ReadsKeys = true });
+        using ReadOutcome read = await store.ReadAsync(
+            request.Call,
+            new ReadConstraints(Parameters.IsStale(request.Target)) { ReadsKeys = true }
+        );
         if (KvReadHandler.SetStaleness(context.Response, read) is { } unread)
         {
             return unread;

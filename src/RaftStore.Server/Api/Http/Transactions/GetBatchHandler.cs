@@ -4,9 +4,11 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 
-/// <summary>A fast path for a transaction that only gets single keys with short values. The .NET client sends its concurrent gets like that, and gets twice as
-/// many with this path. The response is the same as the <see cref="TransactionWriter"/>'s. Every other transaction, and every invalid one, is left to the
-/// general path.</summary>
+/// <summary>
+/// A fast path for a transaction that only gets single keys with short values. The .NET client sends its concurrent
+/// gets like that, and gets twice as many with this path. The response is the same as the
+/// <see cref="TransactionWriter"/>'s. Every other transaction, and every invalid one, is left to the general path.
+/// </summary>
 internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
 {
     /// <summary>A longer value is left to the general path, which streams it instead of copying it first.</summary>
@@ -15,13 +17,18 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
     /// <summary>How much JSON is collected before it is passed to Kestrel, where each write takes a lock.</summary>
     private const int BufferBytes = 4 << 10;
 
-    private static readonly SearchValues<byte> Base64Digits = SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="u8);
+    private static readonly SearchValues<byte> Base64Digits = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="u8
+    );
 
     /// <summary>Recognizes <c>{"success":[{"get":{"key":"BASE64"}},…]}</c>, without white space.</summary>
     /// <returns>The keys; null for any other body.</returns>
     public static List<ReadOnlyMemory<byte>>? ParseKeys(ReadOnlySpan<byte> json)
     {
-        if (json.Length > ResponseMemoryLimiter.ChunkBytes || !TrySkip(ref json, "{\"success\":[{\"get\":{\"key\":\""u8))
+        if (
+            json.Length > ResponseMemoryLimiter.ChunkBytes
+            || !TrySkip(ref json, "{\"success\":[{\"get\":{\"key\":\""u8)
+        )
         {
             return null;
         }
@@ -31,7 +38,10 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
         do
         {
             int digits = json.IndexOfAnyExcept(Base64Digits);
-            if (digits <= 0 || Base64.DecodeFromUtf8(json[..digits], free.Span, out _, out int keyBytes) != OperationStatus.Done)
+            if (
+                digits <= 0
+                || Base64.DecodeFromUtf8(json[..digits], free.Span, out _, out int keyBytes) != OperationStatus.Done
+            )
             {
                 return null;
             }
@@ -39,14 +49,19 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
             keys.Add(free[..keyBytes]);
             free = free[keyBytes..];
             json = json[digits..];
-        }
-        while (TrySkip(ref json, "\"}},{\"get\":{\"key\":\""u8));
+        } while (TrySkip(ref json, "\"}},{\"get\":{\"key\":\""u8));
 
         return json.SequenceEqual("\"}}]}"u8) && keys.Count <= KvTransaction.MaxOperations ? keys : null;
     }
 
-    /// <returns>Whether the request is finished, and if so its error or null. If it is not finished, nothing has been written.</returns>
-    public async ValueTask<(bool IsFinished, Problem? Problem)> TryHandleAsync(HttpContext context, ApiRequest request, List<ReadOnlyMemory<byte>> keys)
+    /// <returns>
+    /// Whether the request is finished, and if so its error or null. If it is not finished, nothing has been written.
+    /// </returns>
+    public async ValueTask<(bool IsFinished, Problem? Problem)> TryHandleAsync(
+        HttpContext context,
+        ApiRequest request,
+        List<ReadOnlyMemory<byte>> keys
+    )
     {
         if (request.Guard?.Lock is not null)
         {
@@ -68,7 +83,10 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
                 return default;
             }
 
-            if (heldBytes > ResponseMemoryLimiter.ChunkBytes && store.Responses.HoldOrRefuse(context, heldBytes) is { } overloaded)
+            if (
+                heldBytes > ResponseMemoryLimiter.ChunkBytes
+                && store.Responses.HoldOrRefuse(context, heldBytes) is { } overloaded
+            )
             {
                 return (true, overloaded);
             }

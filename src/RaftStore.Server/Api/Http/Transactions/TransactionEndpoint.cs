@@ -14,8 +14,13 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         RouteGroupBuilder routes = app.MapApiGroup("Keys", "txn", RequiredPermission.Keys);
 
         // In base64, a body is a third longer than its content.
-        routes.MapPost("/v1/txn", HandleAsync).WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
-            .Describe<Contracts.TransactionRequest, TransactionResponse>("Compare, then apply one of two lists of operations atomically", [Parameters.Explain]);
+        routes
+            .MapPost("/v1/txn", HandleAsync)
+            .WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
+            .Describe<Contracts.TransactionRequest, TransactionResponse>(
+                "Compare, then apply one of two lists of operations atomically",
+                [Parameters.Explain]
+            );
     }
 
     private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
@@ -89,7 +94,8 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         try
         {
             long heldBytes = outcome.Result.EncodedBytes;
-            problem = heldBytes > ResponseMemoryLimiter.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
+            problem =
+                heldBytes > ResponseMemoryLimiter.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
             if (problem is null && outcome.Reader is { } reader)
             {
                 long bytes = await BytesToSendAsync(context, outcome.Result, reader);
@@ -101,8 +107,8 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             problem = OutcomeMapper.Of(lost);
         }
 
-        // An ordinary error would tell the client that nothing was written. If the transaction contains writes, report instead that it ran but that its result
-        // is unavailable.
+        // An ordinary error would tell the client that nothing was written. If the transaction contains writes, report
+        // instead that it ran but that its result is unavailable.
         return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(0));
     }
 }

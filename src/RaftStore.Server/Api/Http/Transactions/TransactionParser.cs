@@ -9,12 +9,18 @@ namespace RaftStore.Server.Api.Http.Transactions;
 internal sealed class TransactionParser(bool isUtf8)
 {
     /// <summary>Each level of nested transactions takes three levels of JSON.</summary>
-    public static readonly JsonLimits Limits = new(MaxDepth: 64, HardLimits.MaxPlainOperations, "comparisons and operations");
+    public static readonly JsonLimits Limits = new(
+        MaxDepth: 64,
+        HardLimits.MaxPlainOperations,
+        "comparisons and operations"
+    );
 
     private static readonly string[] Targets = ["version", "createRevision", "modRevision", "value", "lease", "exists"];
     private static readonly string[] Operators = ["=", "!=", "<", ">"];
 
-    /// <summary>Converts a request. Keys and values are decoded in place, so each request can be converted only once.</summary>
+    /// <summary>
+    /// Converts a request. Keys and values are decoded in place, so each request can be converted only once.
+    /// </summary>
     /// <returns>The error, or null.</returns>
     public static Problem? Parse(TransactionRequest request, out KvTransaction transaction)
     {
@@ -33,35 +39,54 @@ internal sealed class TransactionParser(bool isUtf8)
             return exception.Problem;
         }
 
-        // In the HTTP API, nested operations count toward their branch's limit. The state machine, like etcd, limits each nested transaction separately.
-        string? fault = LongestBranch(request) > KvTransaction.MaxOperations
-            ? $"a transaction may have {KvTransaction.MaxOperations} operations in each branch, nested ones included" : transaction.Check();
+        // In the HTTP API, nested operations count toward their branch's limit. The state machine, like etcd, limits
+        // each nested transaction separately.
+        string? fault =
+            LongestBranch(request) > KvTransaction.MaxOperations
+                ? $"a transaction may have {KvTransaction.MaxOperations} operations in each branch, nested ones included"
+                : transaction.Check();
         return fault is null ? null : JsonBody.Invalid($"{char.ToUpperInvariant(fault[0])}{fault[1..]}.");
     }
 
-    private static int LongestBranch(TransactionRequest? request) => request is null ? 0
-        : Math.Max(request.Success?.Sum(one => 1 + LongestBranch(one.Txn)) ?? 0, request.Failure?.Sum(one => 1 + LongestBranch(one.Txn)) ?? 0);
+    private static int LongestBranch(TransactionRequest? request) =>
+        request is null
+            ? 0
+            : Math.Max(
+                request.Success?.Sum(one => 1 + LongestBranch(one.Txn)) ?? 0,
+                request.Failure?.Sum(one => 1 + LongestBranch(one.Txn)) ?? 0
+            );
 
     private static InvalidTransactionException Invalid(string detail) => new(JsonBody.Invalid(detail));
 
     private static int IndexOf(string[] names, string name, string field) =>
-        Array.IndexOf(names, name) is >= 0 and var index ? index : throw Invalid($"'{field}' must be one of {string.Join(' ', names)}.");
+        Array.IndexOf(names, name) is >= 0 and var index
+            ? index
+            : throw Invalid($"'{field}' must be one of {string.Join(' ', names)}.");
 
-    private static long ParseLease(string? text) => long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id)
-        ? id : throw Invalid("A lease is given by its id, a whole number in a string.");
+    private static long ParseLease(string? text) =>
+        long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id)
+            ? id
+            : throw Invalid("A lease is given by its id, a whole number in a string.");
 
-    private static LeaseBinding LeaseOf(PutOperation put) => put switch
-    {
-        { Ttl: not null, Lease: not null } => throw Invalid("A put has either 'ttl' or 'lease', not both."),
-        { Ttl: { } ttl } => TimeToLive.Parse(ttl, out long ttlMs) is { } problem
-            ? throw new InvalidTransactionException(problem) : LeaseBinding.WithTtl(ttlMs),
-        { Lease: { } lease } => ParseLease(lease) is not 0 and var id
-            ? LeaseBinding.Of(id) : throw Invalid("A lease has an id other than 0. Leave out 'lease' for none."),
-        _ => LeaseBinding.None,
-    };
+    private static LeaseBinding LeaseOf(PutOperation put) =>
+        put switch
+        {
+            { Ttl: not null, Lease: not null } => throw Invalid("A put has either 'ttl' or 'lease', not both."),
+            { Ttl: { } ttl } => TimeToLive.Parse(ttl, out long ttlMs) is { } problem
+                ? throw new InvalidTransactionException(problem)
+                : LeaseBinding.WithTtl(ttlMs),
+            { Lease: { } lease } => ParseLease(lease) is not 0 and var id
+                ? LeaseBinding.Of(id)
+                : throw Invalid("A lease has an id other than 0. Leave out 'lease' for none."),
+            _ => LeaseBinding.None,
+        };
 
     private KvTransaction ToTransaction(TransactionRequest request) =>
-        new([.. (request.Compare ?? []).Select(ToCompare)], ToOperations(request.Success), ToOperations(request.Failure));
+        new(
+            [.. (request.Compare ?? []).Select(ToCompare)],
+            ToOperations(request.Success),
+            ToOperations(request.Failure)
+        );
 
     private KvCompare ToCompare(TransactionCompare json)
     {
@@ -72,11 +97,25 @@ internal sealed class TransactionParser(bool isUtf8)
         KvCompare compare = (target, json.Value.ValueKind) switch
         {
             (KvCompareTarget.Lease, _) => KvCompare.Of(keys.Start, target, how, ParseLease(text)),
-            (KvCompareTarget.Value, JsonValueKind.String) => KvCompare.OfValue(keys.Start, how, Decode(Encoding.UTF8.GetBytes(text!), "value")),
+            (KvCompareTarget.Value, JsonValueKind.String) => KvCompare.OfValue(
+                keys.Start,
+                how,
+                Decode(Encoding.UTF8.GetBytes(text!), "value")
+            ),
             (KvCompareTarget.Value, _) => throw Invalid("To compare a value, 'value' must be a string."),
-            (KvCompareTarget.Exists, JsonValueKind.True or JsonValueKind.False) => KvCompare.Of(keys.Start, target, how, json.Value.GetBoolean() ? 1 : 0),
+            (KvCompareTarget.Exists, JsonValueKind.True or JsonValueKind.False) => KvCompare.Of(
+                keys.Start,
+                target,
+                how,
+                json.Value.GetBoolean() ? 1 : 0
+            ),
             (KvCompareTarget.Exists, _) => throw Invalid("For the target 'exists', 'value' must be true or false."),
-            (_, JsonValueKind.Number) when json.Value.TryGetInt64(out long number) => KvCompare.Of(keys.Start, target, how, number),
+            (_, JsonValueKind.Number) when json.Value.TryGetInt64(out long number) => KvCompare.Of(
+                keys.Start,
+                target,
+                how,
+                number
+            ),
             _ => throw Invalid("To compare a version or a revision, 'value' must be a whole number."),
         };
         return json.Key is null ? compare with { Range = keys } : compare;
@@ -90,21 +129,37 @@ internal sealed class TransactionParser(bool isUtf8)
             switch (operation)
             {
                 case ({ } put, null, null, null):
-                    operations.Put(new PutCommand(Decode(put.Key, "key").Span, Decode(put.Value, "value").Span, wantsPrevious: put.Prev, lease: LeaseOf(put)));
+                    operations.Put(
+                        new PutCommand(
+                            Decode(put.Key, "key").Span,
+                            Decode(put.Value, "value").Span,
+                            wantsPrevious: put.Prev,
+                            lease: LeaseOf(put)
+                        )
+                    );
                     break;
                 case (null, { Key: not null } delete, null, null):
-                    operations.Delete(new DeleteCommand(ToRange(delete, "A delete").Start.Span, wantsPrevious: delete.Prev));
+                    operations.Delete(
+                        new DeleteCommand(ToRange(delete, "A delete").Start.Span, wantsPrevious: delete.Prev)
+                    );
                     break;
                 case (null, { } delete, null, null):
                     KeyRange keys = ToRange(delete, "A delete");
-                    operations.Delete(keys is { Start.IsEmpty: true, End: null or { IsEmpty: true } }
-                        ? throw Invalid("To delete a range, at least one bound must not be empty.") : new DeleteRangeCommand(keys, delete.Prev));
+                    operations.Delete(
+                        keys is { Start.IsEmpty: true, End: null or { IsEmpty: true } }
+                            ? throw Invalid("To delete a range, at least one bound must not be empty.")
+                            : new DeleteRangeCommand(keys, delete.Prev)
+                    );
                     break;
                 case (null, null, { } get, null):
                     operations.Read(ToQuery(get));
                     break;
                 case (null, null, null, { } nested):
-                    operations.Transact(nested.Encoding is null ? ToTransaction(nested) : throw Invalid("A nested transaction cannot have 'encoding'."));
+                    operations.Transact(
+                        nested.Encoding is null
+                            ? ToTransaction(nested)
+                            : throw Invalid("A nested transaction cannot have 'encoding'.")
+                    );
                     break;
                 default:
                     throw Invalid("An operation must have exactly one of put, delete, get, txn.");
@@ -120,24 +175,31 @@ internal sealed class TransactionParser(bool isUtf8)
         return get switch
         {
             { Limit: < 1 } => throw Invalid($"'limit' must be from 1 to {int.MaxValue}. Leave it out for all keys."),
-            { Key: not null } when keys.Start.IsEmpty =>
-                throw new InvalidTransactionException(new Problem(ProblemType.InvalidKey, "A key has at least 1 byte.")),
+            { Key: not null } when keys.Start.IsEmpty => throw new InvalidTransactionException(
+                new Problem(ProblemType.InvalidKey, "A key has at least 1 byte.")
+            ),
             _ => new RangeQuery(keys) { Limit = get.Limit ?? 0 },
         };
     }
 
     /// <param name="subject">The name of the comparison or operation, for the error message.</param>
-    private KeyRange ToRange(KeySelector keys, string subject) => (keys.Key, keys.Prefix, keys.Start, keys.End) switch
-    {
-        ({ } key, null, null, null) => KeyRange.Only(Decode(key, "key")),
-        (null, { } prefix, null, null) => KeyRange.Prefix(Decode(prefix, "prefix")),
-        (null, null, { } start, null) => KeyRange.From(Decode(start, "start")),
-        (null, null, var start, { } end) => KeyRange.Between(Decode(start.GetValueOrDefault(), "start"), Decode(end, "end")),
-        _ => throw Invalid($"{subject} needs exactly one of 'key', 'prefix', or 'start' with 'end'."),
-    };
+    private KeyRange ToRange(KeySelector keys, string subject) =>
+        (keys.Key, keys.Prefix, keys.Start, keys.End) switch
+        {
+            ({ } key, null, null, null) => KeyRange.Only(Decode(key, "key")),
+            (null, { } prefix, null, null) => KeyRange.Prefix(Decode(prefix, "prefix")),
+            (null, null, { } start, null) => KeyRange.From(Decode(start, "start")),
+            (null, null, var start, { } end) => KeyRange.Between(
+                Decode(start.GetValueOrDefault(), "start"),
+                Decode(end, "end")
+            ),
+            _ => throw Invalid($"{subject} needs exactly one of 'key', 'prefix', or 'start' with 'end'."),
+        };
 
-    private ReadOnlyMemory<byte> Decode(ReadOnlyMemory<byte> bytes, string field) => isUtf8 || JsonBody.TryDecodeBase64(ref bytes)
-        ? bytes : throw Invalid($"'{field}' is not base64. For plain text, add \"encoding\":\"utf8\" to the transaction.");
+    private ReadOnlyMemory<byte> Decode(ReadOnlyMemory<byte> bytes, string field) =>
+        isUtf8 || JsonBody.TryDecodeBase64(ref bytes)
+            ? bytes
+            : throw Invalid($"'{field}' is not base64. For plain text, add \"encoding\":\"utf8\" to the transaction.");
 
     private sealed class InvalidTransactionException(Problem problem) : Exception(problem.Detail)
     {

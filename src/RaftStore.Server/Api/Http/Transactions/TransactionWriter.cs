@@ -39,10 +39,10 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
         _writer.Write(",\"responses\":"u8);
         IReadOnlyList<TransactionOperation> operations = (succeeded ? request.Success : request.Failure) ?? [];
         return await response.WriteListAsync(operations.Index().ToAsyncEnumerable(), async one =>
-        {
-            _writer.Write("{"u8);
-            return await WriteOperationAsync(one.Item, result.Parts[one.Index], explains) && EndObject();
-        }) && EndObject();
+            {
+                _writer.Write("{"u8);
+                return await WriteOperationAsync(one.Item, result.Parts[one.Index], explains) && EndObject();
+            }) && EndObject();
     }
 
     /// <returns>True, so that it can end a chain of writes.</returns>
@@ -99,13 +99,17 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
         }
     }
 
-    /// <summary>The items that a delete removed. The result's <c>Previous</c> property holds the item of a single-key delete, and its <c>Parts</c> property
-    /// holds the items of a range delete.</summary>
-    private static IEnumerable<KvItem> ItemsOf(KvResult result) => result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
+    /// <summary>
+    /// The items that a delete removed. The result's <c>Previous</c> property holds the item of a single-key delete,
+    /// and its <c>Parts</c> property holds the items of a range delete.
+    /// </summary>
+    private static IEnumerable<KvItem> ItemsOf(KvResult result) =>
+        result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
 
     private ValueTask<bool> WriteItemsAsync(RangeCursor? cursor, KvResult result)
     {
-        IAsyncEnumerable<KvItem> items = cursor?.ItemsAsync(response.HttpContext.NextTimeSlice) ?? ItemsOf(result).ToAsyncEnumerable();
+        IAsyncEnumerable<KvItem> items = cursor?.ItemsAsync(response.HttpContext.NextTimeSlice)
+            ?? ItemsOf(result).ToAsyncEnumerable();
         return response.WriteListAsync(items, item => _writer.WriteItemAsync(item, keysOnly: false, isUtf8));
     }
 

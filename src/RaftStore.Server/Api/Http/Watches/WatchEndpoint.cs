@@ -19,13 +19,26 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Keys", "watch", RequiredPermission.Keys);
-        routes.MapGet("/v1/watch", HandleAsync).AsLongRunning().WithOwnQueryCheck()
-            .Describe<Contracts.WatchMessage>("Watch for changes. The schema is that of an event's data", KeyQuery.Watch.Rows, "text/event-stream");
+        routes
+            .MapGet("/v1/watch", HandleAsync)
+            .AsLongRunning()
+            .WithOwnQueryCheck()
+            .Describe<Contracts.WatchMessage>(
+                "Watch for changes. The schema is that of an event's data",
+                KeyQuery.Watch.Rows,
+                "text/event-stream"
+            );
     }
 
     private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        Problem? refused = Parse(context.Request.Headers, request.Target, out WatchQuery? query, out long? after, out TimeSpan progress);
+        Problem? refused = Parse(
+            context.Request.Headers,
+            request.Target,
+            out WatchQuery? query,
+            out long? after,
+            out TimeSpan progress
+        );
         if (refused is not null)
         {
             return ValueTask.FromResult<Problem?>(refused);
@@ -34,8 +47,14 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
         return SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
     }
 
-    /// <summary>Streams a watch until it ends. Keep parameters and locals few, because every idle watch holds them in memory.</summary>
-    private async ValueTask<Problem?> SendAsync(HttpContext context, ValueTask<(WatchStream?, Problem?)> opening, TimeSpan progress)
+    /// <summary>
+    /// Streams a watch until it ends. Keep parameters and locals few, because every idle watch holds them in memory.
+    /// </summary>
+    private async ValueTask<Problem?> SendAsync(
+        HttpContext context,
+        ValueTask<(WatchStream?, Problem?)> opening,
+        TimeSpan progress
+    )
     {
         (WatchStream? stream, Problem? refused) = await opening;
         opening = default;
@@ -46,7 +65,10 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
 
         try
         {
-            using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, host.Stopping);
+            using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(
+                context.RequestAborted,
+                host.Stopping
+            );
             stream.Owner.MemoryOwner = ResponseMemoryLimiter.OwnerOf(context);
             common.Apply(context.Response);
             context.Response.BeginStream("text/event-stream");
@@ -59,8 +81,8 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
                 await reader.ReadAsync(messages, progress, end.Token);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
-                    // End the stream, because this node has stopped receiving changes. If a stalled node kept sending progress events, the client would never
-                    // try another node.
+                    // End the stream, because this node has stopped receiving changes. If a stalled node kept sending
+                    // progress events, the client would never try another node.
                     break;
                 }
             }
@@ -81,7 +103,13 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
         return null;
     }
 
-    private static Problem? Parse(IHeaderDictionary headers, RequestTarget target, out WatchQuery? query, out long? after, out TimeSpan progress)
+    private static Problem? Parse(
+        IHeaderDictionary headers,
+        RequestTarget target,
+        out WatchQuery? query,
+        out long? after,
+        out TimeSpan progress
+    )
     {
         query = null;
         after = null;
@@ -105,7 +133,10 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
 
         // A watch that resumes after revision R starts at revision R + 1.
         after = Parameters.FromRevision.Of(target) - 1;
-        if (headers.TryGetValue(Parameters.LastEventId.Name, out StringValues last) && last.ToString() is { Length: > 0 } id)
+        if (
+            headers.TryGetValue(Parameters.LastEventId.Name, out StringValues last)
+            && last.ToString() is { Length: > 0 } id
+        )
         {
             if (!Contracts.Digits.TryParse(id, out long seen))
             {

@@ -6,13 +6,17 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;
 
-/// <summary>Writes a watch as server-sent events. The JSON contains no line breaks, so each event's data is one line.</summary>
+/// <summary>
+/// Writes a watch as server-sent events. The JSON contains no line breaks, so each event's data is one line.
+/// </summary>
 /// <param name="writer">The response's body.</param>
 /// <param name="stream">The watch.</param>
 internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 {
-    /// <summary>A message with at most this many bytes of keys and values is encoded once for all watches. A longer message is written piece by piece, as fast
-    /// as the client reads.</summary>
+    /// <summary>
+    /// A message with at most this many bytes of keys and values is encoded once for all watches. A longer message is
+    /// written piece by piece, as fast as the client reads.
+    /// </summary>
     private const int MaxSharedBytes = 16 << 10;
 
     /// <summary>About how many bytes of encoded messages to write at a time.</summary>
@@ -20,11 +24,15 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
-    /// <summary>True if the server has had to wait for the client to read, and the client has not caught up since.</summary>
+    /// <summary>
+    /// True if the server has had to wait for the client to read, and the client has not caught up since.
+    /// </summary>
     private bool _isSlow;
 
-    /// <summary>Sends the messages that the watch has just read. If there are no messages, sends a progress event or reports that the watch has
-    /// ended.</summary>
+    /// <summary>
+    /// Sends the messages that the watch has just read. If there are no messages, sends a progress event or reports
+    /// that the watch has ended.
+    /// </summary>
     /// <returns>False if the watch has ended, or the client has disconnected.</returns>
     public async ValueTask<bool> SendAsync(List<WatchMessage> messages, CancellationToken cancellationToken)
     {
@@ -72,7 +80,9 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         writer.Write("}\n\n"u8);
     }
 
-    /// <summary>Writes messages. Short messages are batched, because each call to Kestrel's writer takes a lock.</summary>
+    /// <summary>
+    /// Writes messages. Short messages are batched, because each call to Kestrel's writer takes a lock.
+    /// </summary>
     /// <returns>False if the client has disconnected.</returns>
     private async ValueTask<bool> WriteAsync(List<WatchMessage> messages)
     {
@@ -125,7 +135,10 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
             target.Write(i == 0 ? "{\"type\":"u8 : ",{\"type\":"u8);
             ReadOnlySpan<byte> deletion = item.Lease == 0 ? "\"delete\",\"item\":"u8 : "\"expire\",\"item\":"u8;
             target.Write(isDelete ? deletion : "\"put\",\"item\":"u8);
-            if (!await target.WriteItemAsync(item, stream.Query.KeysOnly || isDelete, stream.Query.Utf8) || !await WritePreviousAsync(target, previous))
+            if (
+                !await target.WriteItemAsync(item, stream.Query.KeysOnly || isDelete, stream.Query.Utf8)
+                || !await WritePreviousAsync(target, previous)
+            )
             {
                 return false;
             }
