@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks what must hold before you submit a change: the format, a Release build
-# without warnings from the analyzers, and "dotnet test".
+# without warnings, with the analyzers on src, and "dotnet test".
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -12,9 +12,7 @@ cd "$REPO"
 echo "Checking the format …"
 check_format
 
-# The build also checks the code style, and unlike "dotnet format" it sees generated code. It is not incremental, because
-# that would skip files that an earlier build had compiled with warnings.
 echo "Building with warnings as errors …"
 export Strict=true
-dotnet_build RaftStore.sln -c Release --no-incremental -clp:NoSummary
+build_quick_tier
 scripts/test.sh --no-build

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the tests that are too slow for every change: the release, the native
-# build, and RaftStore with real programs. It installs those that are missing.
+# Runs the slow tier of the tests; "dotnet test" is the quick one. It installs
+# the programs that a suite needs.
 # A suite that fails does not stop the others, and a table of results comes last.
 #
 #   scripts/integration.sh [SUITE...]
@@ -10,10 +10,35 @@
 # and runs every suite on the programs from the Debian package. A skipped suite
 # counts as failed. It needs root, Debian 12, and several hours on two cores.
 #
+# After a change, run the suites of its folder (src/RaftStore.NAME is NAME):
+#
+#   Raft, Storage, Kv, Node    Simulator Mutants Native Extended Upgrade
+#   Cluster                    Simulator Mutants Processes Native Pods Failover
+#   Services, Server, Etcd     Mutants Processes Native Differential Kubernetes
+#                              Vault Issuers Monitoring Conversations Hostile
+#   Server/ui                  Dashboard
+#   Backup                     Simulator Backups
+#   Verification               Simulator Extended
+#   Client, Contracts, and
+#   the other libraries        Simulator Processes Packages Analyzers
+#   kvctl, raftstore           Processes Native Extended
+#   scripts                    Processes Extended
+#   deploy                     Processes Release Install Helm Monitoring
+#   docs                       Processes Site
+#   tests, bench, samples      Analyzers
+#
+# The suites:
+#
+#   Processes     the tests that start our programs and scripts, among them the
+#                 README, the guides, and lintian on the Debian package
+#   Analyzers     a strict build of everything, with all analyzers, and also for
+#                 .NET 8
+#   Simulator     SEEDS=N (2000) runs, which must reach every coverage point
+#   Mutants       every known bug must be noticed (scripts/mutants.sh)
 #   Release       scripts/package.sh builds a release into dist/
 #   Install       follows docs/install.md with the package in dist/, on three
 #                 Debian systems with systemd; needs root
-#   Native        the default tests of whole clusters, on the native build
+#   Native        the tests of whole clusters, on the native build
 #   Extended      the extended tests (tests/README.md), on the native build
 #   Backups       backups to MinIO, SeaweedFS, Garage and rclone, from
 #                 conda-forge: restores, TLS, versioning, Object Lock, web
@@ -79,6 +104,9 @@ trap 'exit 130' INT
 readonly SUITES='
 Release       default  anyone  build_release
 Install       default  root    need_release need_debian_image test_suite
+Processes     default  anyone  need_package_tools test_processes
+Simulator     default  anyone  run_simulator
+Mutants       default  anyone  run_mutants
 Native        default  anyone  need_native test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
 Backups       default  anyone  need_s3 test_suite
@@ -94,6 +122,7 @@ Pods          default  root    need_etcd need_pod_tools test_suite
 Site          default  anyone  build_site
 Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
+Analyzers     default  anyone  run_analyzers
 Conversations named    anyone  need_native test_suite
 Costs         named    anyone  need_native test_suite
 Fleet         named    anyone  need_native test_suite
@@ -184,6 +213,11 @@ need_oidc_provider() {
   [[ -f $OIDC_PROVIDER ]] || npm install --silent --no-save --prefix "$tools/oidc" oidc-provider@9.13.3
 }
 
+# Only a few tests need these, and they are skipped without them.
+need_package_tools() {
+  if ((EUID == 0)) && has apt-get; then require_packages build-essential debhelper jq lintian lowdown; fi
+}
+
 # Most extended tests need none of these programs, so those that cannot be installed here are left out.
 need_extended_tools() {
   if ((EUID == 0)) && has apt-get; then
@@ -208,6 +242,9 @@ build_release() {
 }
 
 build_site() { scripts/docs.sh; }
+run_simulator() { scripts/simulate.sh --seeds "${SEEDS:-2000}"; }
+run_mutants() { scripts/mutants.sh; }
+run_analyzers() { Strict=all with_build_lock dotnet_build RaftStore.sln -clp:NoSummary; }
 
 # Makes the later suites test what users install.
 use_packaged_programs() {
@@ -254,11 +291,17 @@ need_next_version() {
 
 run_tests() { dotnet test --nologo --logger "trx;LogFileName=$suite.trx" --results-directory "$results" "$@"; }
 
+# The scripts keep their own copy of the programs, which is made first, so that no test waits for it.
+test_processes() {
+  scripts/kvctl --version
+  run_tests RaftStore.sln --no-build --filter 'Category=Processes&Category!=Extended'
+}
+
 test_extended() { run_tests RaftStore.sln --no-build --filter Category=Extended; }
 
 test_clusters() {
   run_tests tests/RaftStore.Server.Tests --no-build \
-    --filter '(FullyQualifiedName~RaftStore.Cluster.Tests.|FullyQualifiedName~RaftStore.Client.Tests.)&Category!=Extended'
+    --filter '(FullyQualifiedName~RaftStore.EndToEnd.Tests.|FullyQualifiedName~RaftStore.Client.Tests.)&Category!=Extended'
 }
 
 # Runs the suite's folder of RaftStore.Integration. Its tests print what they measure.
@@ -321,7 +364,7 @@ touch "$results/started"
 
 say "Building …"
 project=tests/RaftStore.Integration
-[[ ! ${suites[*]} =~ Native|Extended ]] || project=RaftStore.sln
+[[ ! ${suites[*]} =~ Processes|Native|Extended ]] || project=RaftStore.sln
 with_build_lock dotnet_build "$project" -c Release >&2
 
 add_row suite passed failed skipped min:s result

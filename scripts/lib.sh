@@ -131,13 +131,17 @@ test_with_total() {
 }
 
 # Fails, and says what to do, if a source file is not formatted.
-check_format() {
-  # By folder it takes a third of the time that the solution takes. Then the generated files must be left out.
-  if ! (cd "$REPO" && dotnet format whitespace --folder . --exclude '**/obj/' --verify-no-changes); then
-    say "The format is wrong: run 'dotnet format whitespace RaftStore.sln', and review what it changed."
+check_format() (
+  cd "$REPO" || return 1
+  dotnet tool restore --verbosity quiet >/dev/null || return 1
+  if ! dotnet csharpier check .; then
+    say "The format is wrong: run 'dotnet csharpier format .'."
     return 1
   fi
-}
+)
+
+# Builds what "dotnet test" needs, with the analyzers on src. The caller exports Strict=true, or a later build would compile everything again.
+build_quick_tier() { dotnet_build "$REPO/RaftStore.sln" -t:BuildQuickTier -clp:NoSummary "$@"; }
 
 # A checksum of the names, sizes and modification times of all sources, so a removed file changes it too.
 source_fingerprint() {

@@ -2,12 +2,10 @@
 # Mutation testing: turns on known bugs, one at a time, and checks that the
 # simulator, or the test named for the bug, detects it.
 #
-#   scripts/mutants.sh [OPTION] [NAME...]
+#   scripts/mutants.sh [NAME...]
 #
-#   NAME       only these bugs; all by default. The seed recorded for a bug runs
-#              first, then seeds 1 to 200. Exits with 6 if a bug survives
-#   --record   records the seed that detected a bug, if that has changed
-#   --within N tries at most N seeds for each bug, instead of 200
+#   NAME   only these bugs; all by default. The simulator tries seeds 1 to 600
+#          for each. Exits with 6 if a bug survives
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 answer_help "$@"
@@ -16,17 +14,10 @@ tool="$REPO/tests/RaftStore.Mutants"
 
 # The build takes a while, so the arguments are checked before it.
 check_arguments() {
-  while (($# > 0)); do
-    case $1 in
-      --record) ;;
-      --within)
-        [[ ${2:-} =~ ^[1-9][0-9]{0,8}$ ]] || die "$USAGE" "--within needs a number of seeds, not '${2:-}'."
-        shift
-        ;;
-      -*) die "$USAGE" "Unknown option $1; see scripts/mutants.sh --help." ;;
-      *) grep -qxF "= $1" "$tool"/Lists/*.txt || die "$USAGE" "There is no bug '$1'; tests/RaftStore.Mutants/Lists has them all." ;;
-    esac
-    shift
+  local name
+  for name; do
+    [[ $name != -* ]] || die "$USAGE" "Unknown option $name; see scripts/mutants.sh --help."
+    grep -qxF "= $name" "$tool"/Lists/*.txt || die "$USAGE" "There is no bug '$name'; tests/RaftStore.Mutants/Lists has them all."
   done
 }
 

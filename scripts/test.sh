@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs "dotnet test", shows the slowest classes and the failed tests, and ends
-# with the total: N passed, N failed, N skipped.
+# Runs "dotnet test", which is the quick tier. Shows the slowest classes and the
+# failed tests, and ends with the total: N passed, N failed, N skipped.
 #
 #   scripts/test.sh [OPTION...]    the options are those of "dotnet test"
 set -euo pipefail

@@ -15,7 +15,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -23,9 +23,8 @@ jobs:
       - uses: actions/setup-dotnet@d4c94342e560b34958eacfc5d055d21461ed1c5d # v5.0.0
         with:
           global-json-file: global.json
-      # As root, the script installs the tools that some tests need.
-      - name: Build with warnings as errors, and run the tests
-        run: sudo --preserve-env env "PATH=$PATH" .ci/run
+      - name: Check the format, build with warnings as errors, and run the quick tier
+        run: .ci/run
 
   lint:
     runs-on: ubuntu-24.04

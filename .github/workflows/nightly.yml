@@ -1,6 +1,6 @@
 name: Nightly
 
-# What is too slow for every change: the release, its installation, the native build, and the tests with other programs.
+# The slow tier: processes, all analyzers, many seeds, the mutants, the release, the native build, and other programs.
 on:
   schedule:
     - cron: "17 2 * * *"

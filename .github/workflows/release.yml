@@ -53,7 +53,7 @@ jobs:
       - name: Build with warnings as errors, and run the tests
         run: sudo --preserve-env env "PATH=$PATH" .ci/run
       - name: Install the release, upgrade a cluster, use the NuGet packages, and test the native build
-        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Install Upgrade Packages Native Extended
+        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Install Upgrade Packages Processes Native Extended
       - name: Build the image, and write to the Compose cluster
         run: |
           docker compose -f deploy/compose.yaml up --wait

@@ -7,6 +7,7 @@ namespace RaftStore.House.Tests;
 /// so small ones stand in for them. They start the real programs on the JIT compiler, so the manual pages and
 /// completions are those of a release.
 /// </summary>
+[Trait("Category", "Processes")]
 public sealed class DebianPackageTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-deb-");

@@ -20,7 +20,6 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("fuzz.sh", "5", "Nosuch")]
     [InlineData("fuzz.sh", "many")]
     [InlineData("mutants.sh", "nosuch")]
-    [InlineData("mutants.sh", "--within", "abc")]
     [InlineData("mutants.sh", "--nosuch")]
     [InlineData("native.sh", "--nosuch")]
     [InlineData("vendor-ui.sh", "--nosuch")]

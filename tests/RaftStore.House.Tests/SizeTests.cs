@@ -5,7 +5,8 @@ namespace RaftStore.House.Tests;
 /// <summary>Lines and methods stay short enough to read at a glance.</summary>
 public sealed class SizeTests
 {
-    private const int MaxMemberLines = 70;
+    private const int MaxStatements = 50;
+    private const int Columns = 120;
     private const int MaxLineCharacters = 160;
     private const int TerminalWidth = 80;
 
@@ -53,37 +54,53 @@ public sealed class SizeTests
         );
     }
 
+    // The formatter wraps code, but neither comments nor strings.
     [Fact]
-    public void Members_Length_IsWithinLimit()
+    public void Lines_OfTheProduct_FitTheFormattersWidth()
     {
-        Rule.AssertNone(
-            Repository
-                .Files(".cs")
-                .SelectMany(path =>
-                    CSharpSource
-                        .Members(Repository.Read(path))
-                        .Where(member => member.LineCount > MaxMemberLines)
-                        .Select(member =>
-                            $"{path}:{member.FirstLine}: {member.LineCount} lines, above {MaxMemberLines}"
-                        )
-                )
-        );
+        IEnumerable<string> files = Repository.Files(".cs").Where(path => path.StartsWith("src/"));
+        string[] lines = [.. files.SelectMany(path => Repository.Read(path).Split('\n'))];
+        string[] tooWide = [.. lines.Where(line => line.Length > Columns)];
+
+        Rule.AssertNone(tooWide.Where(line => line.TrimStart().StartsWith("//")).Select(line => $"wrap: {line}"));
+        Assert.InRange(tooWide.Length, 0, lines.Length / 100);
     }
 
     [Fact]
-    public void Members_Sample_AreMeasuredWithoutFieldsAndAttributes()
+    public void Members_Length_IsWithinLimit() =>
+        Rule.AssertNone(
+            from path in Repository.Files(".cs")
+            from member in CSharpSource.Members(Repository.Read(path))
+            where member.StatementCount > MaxStatements
+            select $"{path}:{member.Line}: {member.StatementCount} statements, above {MaxStatements}"
+        );
+
+    [Fact]
+    public void Members_Sample_AreMeasuredInStatements()
     {
         const string Sample = """
             class Thing
             {
-                static readonly string[] Table =
-                [
-                    "{", "}",
-                ];
+                static readonly string[] Table = ["{", "}"];
 
                 int Size { get; } = 3;
 
-                /// <summary>A comment.</summary>
+                void Method()
+                {
+                    if (Size > 0)
+                    {
+                        Call(
+                            "};"
+                        );
+                    }
+                }
+            }
+            """;
+
+        Assert.Equal([(5, 0), (7, 2)], CSharpSource.Members(Sample));
+    }
+
+    /// <summary>A comment.</summary>
                 [Obsolete("}")]
                 void Method()
                 {

@@ -6,14 +6,12 @@ namespace RaftStore.Mutants;
 /// <param name="Edits">What it changes. The changed code asks at run time whether the mutant is on.</param>
 /// <param name="Test">The test that must notice it; null if the simulator must.</param>
 /// <param name="Scenario">The scenario of the simulator that must notice it, unless a test must.</param>
-/// <param name="Seed">A seed that noticed it, as last recorded; 0 for none, or if a test must notice it.</param>
 public sealed record KnownMutant(
     string Name,
     string Incident,
     IReadOnlyList<Edit> Edits,
     NamedTest? Test,
-    string Scenario,
-    ulong Seed
+    string Scenario
 );
 
 /// <summary>Whole lines of a source file, and their replacement.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Mutants;
 
 /// <summary>Reads the lists of mutants. A list is text:
@@ -8,7 +6,6 @@ namespace RaftStore.Mutants;
 /// What happened, in a sentence or two, on one or more lines.
 /// test: Project Test_Name       (if a test must notice it, not the simulator)
 /// scenario: leases              (if that scenario must notice it, not the main one)
-/// seed: 7                       (a seed that noticed it)
 /// @@ src/Some/File.cs
 ///  a line that stays
 /// -a line that is removed
@@ -21,7 +18,6 @@ public static class MutantList
     private const string HeadOfEdit = "@@ ";
     private const string HeadOfTest = "test: ";
     private const string HeadOfScenario = "scenario: ";
-    private const string HeadOfSeed = "seed: ";
 
     /// <summary>The folder of the lists, from the repository's root.</summary>
     public const string Folder = "tests/RaftStore.Mutants/Lists";
@@ -71,7 +67,6 @@ public static class MutantList
         private readonly List<(string Path, List<string> Original, List<string> Replacement)> _edits = [];
         private NamedTest? _test;
         private string _scenario = "cluster";
-        private ulong _seed;
 
         public required string Name { get; init; }
 
@@ -96,18 +91,33 @@ public static class MutantList
                     string.Join('\n', edit.Replacement)
                 )),
             ];
+            if (FindLack(edits) is { } lack)
+            {
+                throw new FormatException($"{listName}: mutant '{Name}' lacks {lack}");
+            }
+
+            return new KnownMutant(Name, string.Join(' ', _incident), edits, _test, _scenario);
+        }
+
+        private string? FindLack(Edit[] edits)
+        {
+            if (Name.Length == 0 || !Name.All(letter => letter is '-' or (>= 'a' and <= 'z')))
+            {
+                return "a name in lower-case letters and hyphens";
+            }
+
+            if (_incident.Count == 0)
+            {
+                return "a sentence that says what happened";
+            }
+
+            if (edits.Length == 0 || edits.Any(edit => edit.Original.Length == 0 || edit.Original == edit.Replacement))
+            {
+                return "a change";
+            }
+
             string condition = $"Mutant.IsOn(\"{Name}\")";
-            string? lack =
-                Name.Length == 0 || !Name.All(letter => letter is '-' or (>= 'a' and <= 'z'))
-                    ? "a name in lower-case letters and hyphens"
-                : _incident.Count == 0 ? "a sentence that says what happened"
-                : edits.Length == 0 || edits.Any(edit => edit.Original.Length == 0 || edit.Original == edit.Replacement)
-                    ? "a change"
-                : !edits.Any(edit => edit.Replacement.Contains(condition)) ? condition
-                : null;
-            return lack is null
-                ? new KnownMutant(Name, string.Join(' ', _incident), edits, _test, _scenario, _seed)
-                : throw new FormatException($"{listName}: mutant '{Name}' lacks {lack}");
+            return edits.Any(edit => edit.Replacement.Contains(condition)) ? null : condition;
         }
 
         private bool TryTakeHead(string line)
@@ -123,16 +133,6 @@ public static class MutantList
             {
                 _scenario = line[HeadOfScenario.Length..].Trim();
                 return true;
-            }
-
-            if (line.StartsWith(HeadOfSeed))
-            {
-                return ulong.TryParse(
-                    line[HeadOfSeed.Length..],
-                    NumberStyles.None,
-                    CultureInfo.InvariantCulture,
-                    out _seed
-                );
             }
 
             _incident.Add(line.Trim());

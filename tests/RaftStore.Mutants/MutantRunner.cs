@@ -3,8 +3,13 @@ using System.Collections.Concurrent;
 namespace RaftStore.Mutants;
 
 /// <summary>Switches on the mutants one by one, until the simulator notices or the test named for it does.</summary>
-public sealed class MutantRunner(string repository, RunOptions options, TextWriter output) : IDisposable
+public sealed class MutantRunner(string repository, IReadOnlyList<KnownMutant> mutants, TextWriter output) : IDisposable
 {
+    /// <summary>
+    /// Most mutants need a dozen seeds, and a few over a hundred. Every change to the product changes what they draw.
+    /// </summary>
+    private const ulong MaxSeeds = 600;
+
     private const int MaxFailureLength = 400;
 
     /// <summary>The workers that run no trial now, by their program.</summary>
@@ -20,7 +25,7 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
     public async Task<int> RunAsync()
     {
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
-        await Parallel.ForEachAsync(options.Mutants, perCore, (mutant, _) => SearchAsync(mutant));
+        await Parallel.ForEachAsync(mutants, perCore, (mutant, _) => SearchAsync(mutant));
 
         // If the unchanged code fails too, the failure says nothing about a mutant. The same workers run it, in case a
         // mutant has left damage in one.
@@ -31,7 +36,6 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
             return 6;
         }
 
-        RecordSeeds();
         return Summarize();
     }
 
@@ -58,7 +62,7 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
             }
         }
 
-        await output.WriteLineAsync($"SURVIVED {mutant.Name}: {mutant.Test?.Name ?? $"{options.Within} seeds"} passed");
+        await output.WriteLineAsync($"SURVIVED {mutant.Name}: {mutant.Test?.Name ?? $"{MaxSeeds} seeds"} passed");
     }
 
     private IEnumerable<Trial> TrialsOf(KnownMutant mutant)
@@ -69,12 +73,7 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
             yield break;
         }
 
-        if (mutant.Seed > 0)
-        {
-            yield return Trial.Of(mutant.Scenario, mutant.Seed);
-        }
-
-        for (ulong seed = 1; seed <= options.Within; seed++)
+        for (ulong seed = 1; seed <= MaxSeeds; seed++)
         {
             yield return Trial.Of(mutant.Scenario, seed);
         }
@@ -104,33 +103,12 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         return failure;
     }
 
-    private void RecordSeeds()
-    {
-        KnownMutant[] drifted = [.. _noticed.Keys.Where(mutant => _noticed[mutant].Seed != mutant.Seed)];
-        if (options.Record)
-        {
-            foreach (KnownMutant mutant in drifted)
-            {
-                SeedRecord.Write(repository, mutant.Name, _noticed[mutant].Seed);
-            }
-        }
-        else if (drifted.Length > 0)
-        {
-            output.WriteLine(
-                "The recorded seeds of some mutants no longer notice them. To save time, record the ones that do: "
-                    + $"scripts/mutants.sh --record {string.Join(' ', drifted.Select(mutant => mutant.Name))}"
-            );
-        }
-    }
-
     private int Summarize()
     {
-        string[] survivors = [.. options.Mutants.Except(_noticed.Keys).Select(mutant => mutant.Name)];
+        string[] survivors = [.. mutants.Except(_noticed.Keys).Select(mutant => mutant.Name)];
         if (survivors.Length > 0)
         {
-            output.WriteLine(
-                $"{survivors.Length} of {options.Mutants.Count} mutants survived: {string.Join(", ", survivors)}"
-            );
+            output.WriteLine($"{survivors.Length} of {mutants.Count} mutants survived: {string.Join(", ", survivors)}");
             return 6;
         }
 

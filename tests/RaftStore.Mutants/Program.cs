@@ -1,7 +1,7 @@
 using RaftStore.Mutants;
 
 // Usage: RaftStore.Mutants weave PROJECT TARGET    called by the build of the configuration "Mutants"
-//        RaftStore.Mutants run [--record] [--within N] [NAME …]
+//        RaftStore.Mutants run [NAME …]
 try
 {
     string repository = Repository.Root;
@@ -12,15 +12,14 @@ try
         return 0;
     }
 
-    if (args is ["run", ..] && RunOptions.TryParse(args[1..], all) is { } options)
+    if (args is ["run", .. var names] && names.All(name => all.Any(mutant => mutant.Name == name)))
     {
-        using MutantRunner runner = new(repository, options, Console.Out);
+        KnownMutant[] chosen = [.. all.Where(mutant => names.Length == 0 || names.Contains(mutant.Name))];
+        using MutantRunner runner = new(repository, chosen, Console.Out);
         return await runner.RunAsync();
     }
 
-    return Refuse(
-        "usage: weave PROJECT TARGET, or run [--record] [--within N] [NAME …]. N must be above 0, and every name must be in a list."
-    );
+    return Refuse("usage: weave PROJECT TARGET, or run [NAME …]. Every name must be in a list.");
 }
 catch (FormatException wrong)
 {

@@ -10,6 +10,7 @@ namespace RaftStore.Simulation.Tests;
 public sealed class ReplayTests
 {
     [Fact]
+    [Trait("Category", "Processes")]
     public void Seed_AnotherProcessAndLocale_GivesSameTrace() =>
         Seed_AnotherProcess_GivesSameTrace(76, "LANG=tr_TR.UTF-8 LC_ALL=tr_TR.UTF-8 TZ=Pacific/Kiritimati");
 

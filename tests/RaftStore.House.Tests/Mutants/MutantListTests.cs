@@ -11,7 +11,6 @@ public sealed class MutantListTests
         A counter
         began at one.
         scenario: leases
-        seed: 7
         @@ src/A/One.cs
         -int count = 0;
         +int count = Mutant.IsOn("off-by-one") ? 1 : 0;
@@ -36,7 +35,6 @@ public sealed class MutantListTests
         Assert.Equal(["off-by-one", "lost-line"], mutants.Select(mutant => mutant.Name));
         Assert.Equal("A counter began at one.", mutants[0].Incident);
         Assert.Equal("leases", mutants[0].Scenario);
-        Assert.Equal(7ul, mutants[0].Seed);
         Assert.Null(mutants[0].Test);
         Assert.Equal(new NamedTest("A.Tests", "Line_Lost_IsMissed"), mutants[1].Test);
         Assert.Equal(
@@ -91,14 +89,6 @@ public sealed class MutantListTests
         );
 
         Assert.Contains("change the same lines", refusal.Message);
-    }
-
-    [Fact]
-    public void WithSeed_OldOrNew_IsBeforeFirstEdit()
-    {
-        string recorded = SeedRecord.WithSeed(SeedRecord.WithSeed(Sample, "off-by-one", 9), "lost-line", 12);
-
-        Assert.Equal([9ul, 12ul], MutantList.Parse(recorded, "sample").Select(mutant => mutant.Seed));
     }
 
     [Fact]

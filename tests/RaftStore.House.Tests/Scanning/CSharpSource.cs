@@ -24,19 +24,11 @@ internal static class CSharpSource
         return new string(code);
     }
 
-    /// <summary>
-    /// The methods, properties and top-level statements. Fields and attributes do not count, because a table of data
-    /// may have any length.
-    /// </summary>
-    public static IEnumerable<(int FirstLine, int LineCount)> Members(string source) =>
-        from member in Parse(source).DescendantNodes().OfType<MemberDeclarationSyntax>()
-        where member is BaseMethodDeclarationSyntax or BasePropertyDeclarationSyntax or GlobalStatementSyntax
-        let first = LineOf(
-            member.AttributeLists is [.., var attributes]
-                ? attributes.GetLastToken().GetNextToken()
-                : member.GetFirstToken()
-        )
-        select (first, LineOf(member.GetLastToken()) - first + 1);
+    /// <summary>The methods and properties, each with the number of its statements. Blocks do not count.</summary>
+    public static IEnumerable<(int Line, int StatementCount)> Members(string source) =>
+        from member in Parse(source).DescendantNodes(node => node is not BlockSyntax)
+        where member is BaseMethodDeclarationSyntax or BasePropertyDeclarationSyntax
+        select (LineOf(member), member.DescendantNodes().Count(node => node is StatementSyntax and not BlockSyntax));
 
     /// <summary>The names of the classes that are neither sealed, static nor abstract.</summary>
     public static IEnumerable<string> UnsealedClasses(string source) =>
@@ -44,43 +36,29 @@ internal static class CSharpSource
         where !type.Modifiers.Any(modifier => modifier.Text is "sealed" or "static" or "abstract")
         select type.Identifier.Text;
 
-    /// <summary>
-    /// Counts the assignments like <c>(a, b) = (1, 2)</c>. Taking apart what a method returns is not counted.
-    /// </summary>
-    public static int CountTupleAssignments(string source) =>
-        Parse(source)
-            .DescendantNodes()
-            .OfType<AssignmentExpressionSyntax>()
-            .Count(assignment =>
-                assignment
-                    is { Left: TupleExpressionSyntax or DeclarationExpressionSyntax, Right: TupleExpressionSyntax }
-            );
+    /// <summary>The expressions that squeeze several steps into one, each with what to write instead.</summary>
+    public static IEnumerable<(int Line, string Advice)> DenseExpressions(string source) =>
+        from node in Parse(source).DescendantNodes()
+        let advice = AdviceFor(node)
+        where advice is not null
+        select (LineOf(node), advice);
 
-    /// <summary>
-    /// Counts the expressions like <c>a ? b : c ? d : e</c>. A chain counts once, however long it is.
-    /// </summary>
-    public static int CountConditionalChains(string source) =>
-        Parse(source)
-            .DescendantNodes()
-            .OfType<ConditionalExpressionSyntax>()
-            .Count(conditional =>
-                conditional is { WhenFalse: ConditionalExpressionSyntax, Parent: not ConditionalExpressionSyntax }
-            );
-
-    /// <summary>Counts the assignments like <c>x = c ? y : x</c>, which hide an <c>if</c>.</summary>
-    public static int CountHiddenIfs(string source) =>
-        Parse(source)
-            .DescendantNodes()
-            .OfType<AssignmentExpressionSyntax>()
-            .Count(assignment =>
-                assignment.Right is ConditionalExpressionSyntax choice
-                && (
-                    SyntaxFactory.AreEquivalent(assignment.Left, choice.WhenTrue)
-                    || SyntaxFactory.AreEquivalent(assignment.Left, choice.WhenFalse)
-                )
-            );
+    private static string? AdviceFor(SyntaxNode node) =>
+        node switch
+        {
+            AssignmentExpressionSyntax
+            {
+                Left: TupleExpressionSyntax or DeclarationExpressionSyntax,
+                Right: TupleExpressionSyntax
+            } => "assign one value in each line",
+            AssignmentExpressionSyntax { Left: var target, Right: ConditionalExpressionSyntax choice }
+                when SyntaxFactory.AreEquivalent(target, choice.WhenTrue)
+                    || SyntaxFactory.AreEquivalent(target, choice.WhenFalse) => "assign the new value under an if",
+            ConditionalExpressionSyntax { Parent: ConditionalExpressionSyntax } => "decide with if, not with a chain",
+            _ => null,
+        };
 
     private static SyntaxNode Parse(string source) => CSharpSyntaxTree.ParseText(source).GetRoot();
 
-    private static int LineOf(SyntaxToken token) => token.GetLocation().GetLineSpan().StartLinePosition.Line + 1;
+    private static int LineOf(SyntaxNode node) => node.GetLocation().GetLineSpan().StartLinePosition.Line + 1;
 }

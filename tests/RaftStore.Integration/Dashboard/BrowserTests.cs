@@ -11,9 +11,7 @@ public sealed class BrowserTests
 {
     private const string Markup = "<img src=x onerror=alert(1)>";
 
-    /// <summary>The one browser test that every CI run includes.</summary>
     [Fact]
-    [Trait("Category", "Smoke")]
     public async Task Key_ChangedByTwoUsers_ShowsTheTimeAndAuthorOfEachVersion()
     {
         const string Time = @"\d:\d\d:\d\d .* ago";

@@ -47,6 +47,7 @@ public sealed class EncryptionTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Node_WithoutItsKey_NamesItAndChangesNothing()
     {
         string key = NewKey();

@@ -29,6 +29,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Leader_PausedAndResumed_ServesNoStaleReads()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);
@@ -136,6 +137,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task EveryNode_KilledDuringWrites_KeepsAcknowledgedWrites()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);

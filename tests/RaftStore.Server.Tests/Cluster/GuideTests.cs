@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>The bash examples of the pages for developers print what the pages show.</summary>
+[Trait("Category", "Processes")]
 public sealed partial class GuideTests
 {
     [Theory]

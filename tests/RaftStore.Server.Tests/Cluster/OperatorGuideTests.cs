@@ -3,6 +3,7 @@ namespace RaftStore.Cluster.Tests;
 /// <summary>
 /// The bash blocks of the operators' pages, one after the other in one shell, succeed and print what the pages show.
 /// </summary>
+[Trait("Category", "Processes")]
 public sealed class OperatorGuideTests
 {
     private const string StopNodes = "trap 'kill -9 $(cat n?.pid)' EXIT";

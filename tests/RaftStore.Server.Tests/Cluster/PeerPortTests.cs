@@ -81,6 +81,7 @@ public sealed class PeerPortTests
 
     // 45 connections that announced 16 MiB each took 730 MB, which killed a node with a limit of 256 MiB.
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task LongFrames_AnnouncedButNotSent_UseLittleMemory()
     {
         using var cluster = new TestCluster(1);

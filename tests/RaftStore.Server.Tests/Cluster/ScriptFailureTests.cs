@@ -5,6 +5,7 @@ using System.Net.Sockets;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary><c>scripts/cluster.sh</c> after a start that failed or was interrupted.</summary>
+[Trait("Category", "Processes")]
 public sealed class ScriptFailureTests : IAsyncLifetime
 {
     private readonly string _directory = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}");

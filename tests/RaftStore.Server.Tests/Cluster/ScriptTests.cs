@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>A newcomer's first five minutes, as in the README, with separate ports and a separate directory.</summary>
+[Trait("Category", "Processes")]
 public sealed class ScriptTests : IAsyncLifetime
 {
     private readonly string _directory = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}");

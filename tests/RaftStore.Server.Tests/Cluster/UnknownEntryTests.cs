@@ -78,6 +78,7 @@ public sealed class UnknownEntryTests
 
     // Defect: only the logger got the stack trace, and the process ended before the logger had written it.
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Exception_InTheRunningNode_PrintsItsStackTrace()
     {
         using TestCluster cluster = await TestCluster.StartAsync(new ProcessLauncher(), 1);

@@ -34,6 +34,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Processes")]
     [InlineData("--environment")]
     [InlineData("--contentRoot")]
     [InlineData("--urls")]
@@ -48,6 +49,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Start_ClientPortInUse_Exits2AndLeavesNoData()
     {
         using TcpListener taken = Ports.Listen();
@@ -68,6 +70,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Start_JsonLogAndPortInUse_WritesOnlyJsonUpToTheFatalError()
     {
         using TcpListener taken = Ports.Listen();
@@ -90,6 +93,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Start_AddressOfAnotherMachine_WaitsUntilItIsStoppedAndLeavesNoData()
     {
         using ServerProcess node = ServerProcess.Start([
@@ -110,6 +114,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Start_PeerPortInUse_Exits2()
     {
         using TcpListener taken = Ports.Listen();
@@ -129,6 +134,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Start_ForeignDirectory_Exits3NamingIt()
     {
         Directory.CreateDirectory(Data);
@@ -149,6 +155,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Start_DirectoryInUse_Exits3()
     {
         using ServerProcess first = await StartReadyAsync();
@@ -190,6 +197,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Request_RunsOutOfMemory_Exits5()
     {
         // The budget is far above the heap's limit, so it admits a body whose buffer does not fit.
@@ -208,6 +216,7 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Terminate_Twice_ExitsAtOnce()
     {
         using ServerProcess process = await StartReadyAsync();

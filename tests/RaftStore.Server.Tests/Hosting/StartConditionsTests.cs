@@ -103,6 +103,7 @@ public sealed class StartConditionsTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Program_CertificateComesLate_WaitsAndStarts()
     {
         using RaftStoreTestCertificates certificates = new();

@@ -143,6 +143,7 @@ public sealed class ClientTlsTests : IDisposable
     // Only the program applies OpenSslDefaults. A session that was resumed would lack the intermediate CA, and be
     // refused.
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task ClientCertificate_OfAnIntermediateCa_IsAcceptedOnEveryConnectionToTheProgram()
     {
         using RaftStoreTestCertificates intermediate = new("intermediate", _ca);

@@ -309,6 +309,7 @@ public sealed class JobFailureTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Program_CallbackOfALibraryThrowsOnTheThreadPool_GoesOn()
     {
         using TestCluster cluster = new(size: 1);

@@ -4,7 +4,7 @@ using static RaftStore.Contracts.HealthImpacts;
 namespace RaftStore.TestKit.Processes;
 
 /// <summary>
-/// For each health check, causes a real fault and ends it again. The default tests watch it without a browser, and the
+/// For each health check, causes a real fault and ends it again. The quick tier watches it without a browser, and the
 /// suite Dashboard with one.
 /// </summary>
 public sealed class HealthFaults(ILauncher launcher, HealthViews views)

@@ -6,6 +6,7 @@ using RaftStore.Testing;
 namespace RaftStore.Client.Tests.Configuration;
 
 /// <summary>The client against a server process with TLS, users and permissions.</summary>
+[Trait("Category", "Processes")]
 public sealed class SecuredNodeTests : IDisposable
 {
     private readonly TempDirectory _directory = new();

@@ -16,6 +16,7 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
 
     /// <summary>Runs <see cref="Child"/> in a process of its own, so that no other test starves.</summary>
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Lock_PoolStarvedForLongerThanItsTtl_IsReportedLostWithoutThePool()
     {
         ProcessStartInfo start = new(

@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace RaftStore.Client.Tests.Endpoints;
 
 /// <summary>The client against three server processes whose leader is frozen or killed.</summary>
+[Trait("Category", "Processes")]
 public sealed class FailoverTests
 {
     [Fact]

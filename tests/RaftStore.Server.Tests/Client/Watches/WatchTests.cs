@@ -195,14 +195,14 @@ public sealed class WatchTests
     private static Reply Endless(string events) =>
         new(Encoding.UTF8.GetBytes($"HTTP/1.1 200 OK\r\n\r\n{events}"), ThenHang: true);
 
-    internal static string Change(long revision, string value) =>
-        $$"""
-            event: change
-            id: {{revision}}
-            data: {"revision":{{revision}},"events":[{"type":"put","item":{"key":"aw==","value":"{{Convert.ToBase64String(
-                Encoding.UTF8.GetBytes(value)
-            )}}",
-            """.ReplaceLineEndings("\n") + $"\"createRevision\":5,\"modRevision\":{revision},\"version\":1}}}}]}}\n\n";
+    internal static string Change(long revision, string value)
+    {
+        string value64 = Convert.ToBase64String(Encoding.UTF8.GetBytes(value));
+        string item =
+            $$"""{"key":"aw==","value":"{{value64}}","createRevision":5,"modRevision":{{revision}},"version":1}""";
+        string data = $$"""{"revision":{{revision}},"events":[{"type":"put","item":{{item}}}]}""";
+        return $"event: change\nid: {revision}\ndata: {data}\n\n";
+    }
 
     private static async Task<int> CountAsync(IAsyncEnumerable<WatchUpdate> updates)
     {

@@ -53,6 +53,7 @@ public sealed class OperatorCaseTests
 
     // As the units of etcd and Consul expect: Type=notify, and ExecReload with SIGHUP.
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Systemd_IsToldWhenTheNodeServes_AndItsReloadEndsNothing()
     {
         using TestCluster cluster = new(1);

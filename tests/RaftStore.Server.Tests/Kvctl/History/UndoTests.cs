@@ -243,6 +243,7 @@ public sealed class UndoTests : IAsyncLifetime
 
     // After SIGTERM, this editor stays open until the test has deleted its file.
     [Theory]
+    [Trait("Category", "Processes")]
     [InlineData("kill -INT $PPID; sleep 3; echo new >", 0, "new")]
     [InlineData("exec >/dev/null 2>&1; kill -TERM $PPID; while [ -e \"$1\" ]; do sleep 0.1; done; :", 4, "old")]
     public async Task Edit_SignalWhileTheEditorIsOpen_IgnoresCtrlCAndEndsAtOnceOnSigterm(

@@ -132,6 +132,7 @@ public sealed class LockCommandTests
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Lock_VariableThatIsNotUtf8_IsRefusedBeforeTheLockIsTaken()
     {
         using var server = new ScriptedServer(Granted);

@@ -298,6 +298,7 @@ public sealed class SnapshotCommandTests : IDisposable
 
     // As in a container with a read-only root file system. The variable needs a process of its own.
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task InspectAndRestore_GzipOnStandardInputWithoutATemporaryDirectory_Work()
     {
         await using (GZipStream packed = new(System.IO.File.Create(File), CompressionLevel.Fastest))
