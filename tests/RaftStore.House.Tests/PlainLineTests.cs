@@ -23,6 +23,7 @@ public sealed class PlainLineTests
     [InlineData("x = a ? 1 : x;", true)]
     [InlineData("y.Z = a ? y.Z : 1;", true)]
     [InlineData("x = a ? 1 : y;", false)]
+    [InlineData("y = new() { X = a ? X : 1 };", false)]
     public void DenseExpressions_Sample_AreFound(string source, bool isDense) =>
         Assert.Equal(isDense, CSharpSource.DenseExpressions(source).Any());
 }

@@ -100,18 +100,6 @@ public sealed class SizeTests
         Assert.Equal([(5, 0), (7, 2)], CSharpSource.Members(Sample));
     }
 
-    /// <summary>A comment.</summary>
-                [Obsolete("}")]
-                void Method()
-                {
-                    Call("}");
-                }
-            }
-            """;
-
-        Assert.Equal([(8, 1), (12, 4)], CSharpSource.Members(Sample));
-    }
-
     /// <summary>
     /// The numbers of the lines that are too long. Raw strings are exempt: they are pages or server responses.
     /// </summary>

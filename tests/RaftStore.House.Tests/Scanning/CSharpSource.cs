@@ -51,6 +51,8 @@ internal static class CSharpSource
                 Left: TupleExpressionSyntax or DeclarationExpressionSyntax,
                 Right: TupleExpressionSyntax
             } => "assign one value in each line",
+            // An initializer has no statements, and its two sides name members of different objects.
+            AssignmentExpressionSyntax { Parent: InitializerExpressionSyntax } => null,
             AssignmentExpressionSyntax { Left: var target, Right: ConditionalExpressionSyntax choice }
                 when SyntaxFactory.AreEquivalent(target, choice.WhenTrue)
                     || SyntaxFactory.AreEquivalent(target, choice.WhenFalse) => "assign the new value under an if",
