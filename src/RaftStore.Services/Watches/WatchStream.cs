@@ -31,12 +31,15 @@ internal sealed class WatchStream : IDisposable
     private readonly MemoryLimiter.Permit _idlePermit;
     private readonly LinkedListNode<WatchStream> _member;
     private readonly int _stallsAtStart;
-    private long _revisionLead;
-    private bool _isInFuture;
     private AuthView _rules;
     private AccountPermissions? _granted;
     private long _handled;
     private long _quietUpTo;
+
+    // A watch may start at a revision that the store has not reached yet. Until the store reaches it, EndIfSkipped
+    // looks for revision bumps, which show as a growing WatchHub.RevisionLead.
+    private bool _isInFuture;
+    private long _revisionLead;
 
     // The permit reserves memory for messages that the caller still holds or is about to receive.
     private MemoryLimiter.Permit? _permit;
@@ -239,62 +242,88 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Reads the available messages without waiting.</summary>
+    /// <summary>
+    /// Reads the available messages without waiting: from the watch's group, or from history if the watch is behind its
+    /// group.
+    /// </summary>
     /// <param name="neededBytes">
     /// If not 0, nothing was read, because the watch first needs a permit of this size.
     /// </param>
     private NextRead Read(List<WatchMessage> into, bool mayReadHistory, out long neededBytes)
     {
-        // Read the hub's revision before reading the group's messages. A message that is published in the meantime is
-        // not missed: either the group returns the message, or the message wakes this watch.
-        long seen = Hub.Seen;
-        bool isInGroup = _group.TryRead(
-            _member,
-            into,
-            ReadsHistory ? null : _permit?.Bytes,
-            out bool hasAll,
-            out neededBytes
-        );
-        if (ReadsHistory == isInGroup)
+        // Without a permit, the first attempt only finds out how large the messages are.
+        GroupRead read = ReadGroup(into);
+        if (read.NeededBytes > 0 && TryReserveForNewChanges(read.NeededBytes))
         {
-            // The watch has caught up or fallen behind, so its permit is from the wrong limiter.
-            ReleasePermit();
-            ReadsHistory = !isInGroup;
+            read = ReadGroup(into);
         }
 
-        if (neededBytes > 0 && _permit is null && (TryReserveSmall(neededBytes) || TryReserve(neededBytes)))
-        {
-            return Read(into, mayReadHistory, out neededBytes);
-        }
-
-        if (_isInFuture && Host.StartedReplica.View is { } latest && IsSkipped(latest))
+        if (EndIfSkipped())
         {
             into.Clear();
-            ResumeAt = latest.WatchableRevision;
             neededBytes = 0;
             return NextRead.OnChange;
         }
 
-        if (!isInGroup)
+        neededBytes = read.NeededBytes;
+        if (ReadsHistory)
         {
             return mayReadHistory ? ReadHistory(into, out neededBytes) : NextRead.Now;
         }
 
         CheckPermissions(Host.StartedReplica.View);
-        Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
-        return hasAll ? NextRead.OnChange : NextRead.Now;
+        Revision = Math.Max(Revision, read.UpTo);
+        return read.HasAll ? NextRead.OnChange : NextRead.Now;
     }
 
     /// <summary>
-    /// True if the store's revision was raised past the watch's start revision. That revision comes from another store,
-    /// whose data is being imported into this cluster.
+    /// Takes as many of the group's messages as the permit covers. Sets <see cref="ReadsHistory"/> if the group no
+    /// longer has the next messages, and clears it otherwise.
     /// </summary>
-    private bool IsSkipped(KvView latest)
+    private GroupRead ReadGroup(List<WatchMessage> into)
     {
-        long leadBefore = _revisionLead;
-        _revisionLead = WatchHub.RevisionLead(latest);
+        // Read the hub's revision before reading the group's messages. A message that is published in the meantime is
+        // not missed: either the group returns the message, or the message wakes this watch.
+        long seen = Hub.Seen;
+
+        // A permit for history does not cover new changes, which count against another limiter.
+        long? permitBytes = ReadsHistory ? null : _permit?.Bytes;
+        bool isBehind = !_group.TryRead(_member, into, permitBytes, out bool hasAll, out long neededBytes);
+        if (isBehind != ReadsHistory)
+        {
+            // The watch has caught up or fallen behind, so its permit is from the wrong limiter.
+            ReleasePermit();
+            ReadsHistory = isBehind;
+        }
+
+        long lastRevision = into.Count > 0 ? into[^1].Revision : 0;
+        long upTo = hasAll ? Math.Max(lastRevision, seen) : lastRevision;
+        return new GroupRead(upTo, hasAll, neededBytes);
+    }
+
+    /// <summary>
+    /// Ends the watch if it waits for a future revision, and a revision bump has raised the store's revision past that
+    /// one. Such a start revision comes from another store, whose data is being imported into this cluster.
+    /// </summary>
+    /// <returns>True if the watch has ended. <see cref="ResumeAt"/> is then set.</returns>
+    private bool EndIfSkipped()
+    {
+        if (!_isInFuture || Host.StartedReplica.View is not { } latest)
+        {
+            return false;
+        }
+
+        long lead = WatchHub.RevisionLead(latest);
+        bool wasBumped = lead > _revisionLead;
+        _revisionLead = lead;
         _isInFuture = latest.Revision < Revision;
-        return _revisionLead > leadBefore && Revision < latest.WatchableRevision - 1;
+        if (wasBumped && Revision < latest.WatchableRevision - 1)
+        {
+            ResumeAt = latest.WatchableRevision;
+            return true;
+        }
+
+        return false;
     }
 
     private NextRead ReadHistory(List<WatchMessage> into, out long neededBytes)
@@ -352,16 +381,33 @@ internal sealed class WatchStream : IDisposable
         return neededBytes;
     }
 
-    /// <summary>
-    /// Small changes use their client's share of <see cref="MemoryBudget.Streams"/>, so that they do not wait behind
-    /// long responses.
-    /// </summary>
-    private bool TryReserveSmall(long bytes) =>
-        bytes <= MemoryBudget.FreeBytes && (_permit = Host.Budget.Streams.TryAcquire(Owner.Client, bytes)) is not null;
+    /// <summary>Takes a permit for the group's messages, without waiting.</summary>
+    /// <returns>False if there is no memory, or if the watch already holds a permit.</returns>
+    private bool TryReserveForNewChanges(long bytes)
+    {
+        if (_permit is not null)
+        {
+            return false;
+        }
 
+        // Small changes use their client's share of the memory for streams, so that they do not wait behind long
+        // responses.
+        if (bytes <= MemoryBudget.FreeBytes)
+        {
+            _permit = Host.Budget.Streams.TryAcquire(Owner.Client, bytes);
+        }
+
+        return TryReserve(bytes);
+    }
+
+    /// <summary>Takes a permit without waiting, unless the watch already holds one.</summary>
+    /// <returns>True if the watch now holds a permit.</returns>
     [MemberNotNullWhen(true, nameof(_permit))]
-    private bool TryReserve(long bytes) =>
-        (_permit ??= Memory.TryAcquire(Owner.MemoryOwner ?? Owner, bytes)) is not null;
+    private bool TryReserve(long bytes)
+    {
+        _permit ??= Memory.TryAcquire(Owner.MemoryOwner ?? Owner, bytes);
+        return _permit is not null;
+    }
 
     private void ReleasePermit()
     {
@@ -390,4 +436,12 @@ internal sealed class WatchStream : IDisposable
 
         _granted = granted;
     }
+
+    /// <summary>The result of reading from the group.</summary>
+    /// <param name="UpTo">The watch can advance to this revision without missing a change.</param>
+    /// <param name="HasAll">True if the group has no further messages, and wakes the watch for the next one.</param>
+    /// <param name="NeededBytes">
+    /// If not 0, nothing was read, because the watch first needs a permit of this size.
+    /// </param>
+    private readonly record struct GroupRead(long UpTo, bool HasAll, long NeededBytes);
 }
