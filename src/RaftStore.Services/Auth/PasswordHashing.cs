@@ -13,53 +13,60 @@ namespace RaftStore.Services.Auth;
 
 /// <summary>
 /// Hashes and checks passwords. Each hash takes about 0.1 s of CPU time, so only one hash is computed at a time.
+/// Thread-safe.
 /// </summary>
+/// <remarks>
+/// Anybody can ask for a check, so a check takes these steps, and ends at the first one that decides it:
+/// <list type="number">
+/// <item>It waits behind the other checks from its address.</item>
+/// <item>It is refused if its address has sent too many wrong passwords, in total or for this user.</item>
+/// <item>It succeeds if the cache <see cref="Remembers"/> the password.</item>
+/// <item>It waits for its turn to hash. Each address has at most one check here, so addresses take turns.</item>
+/// <item>It takes the result of an earlier check of the same password, if there is one.</item>
+/// <item>It hashes the password and caches the result. A wrong password counts against the limits of step 2.</item>
+/// </list>
+/// </remarks>
 internal sealed partial class PasswordHashing : IDisposable
 {
     /// <summary>The maximum password length.</summary>
     public const int MaxLength = 1024;
 
     /// <summary>The maximum number of different wrong passwords per minute for one user from one address.</summary>
-    private const int MaxFailures = 10;
+    private const int MaxUserFailures = 10;
 
     /// <summary>
     /// The maximum number of different wrong passwords per minute from one address, across all users.
     /// </summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>
-    /// The maximum number of queued password checks per address. At most this many addresses may have password checks
-    /// in the queue. Addresses are served round-robin.
-    /// </summary>
+    /// <summary>The maximum length of each address's queue, and of the queue for hashing.</summary>
     private const int MaxWaiting = 1000;
 
+    /// <summary>The maximum number of entries in each cache. A full cache is emptied.</summary>
     private const int MaxRemembered = 10_000;
-
-    private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
 
     private readonly IPasswordHasher<string> _hasher;
     private readonly ILogger _log;
     private readonly TimeProvider _time;
     private readonly LogThrottle _warnings = new(intervalMs: 1000);
-    private readonly ConcurrencyLimiter _hashing = new(
-        new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }
+
+    /// <summary>Admits one check at a time from each address. A check keeps its turn until it ends.</summary>
+    private readonly LazyPartitionedLimiter<IPAddress> _addressQueues = new(address =>
+        RateLimitPartition.GetConcurrencyLimiter(address, _ => OneAtATime())
     );
-    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _failures = Limiter<(
-        string User,
-        IPAddress From
-    )>(MaxFailures);
-    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _misses = Limiter<(
-        string User,
-        IPAddress From
-    )>(MaxFailures);
-    private readonly LazyPartitionedLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(MaxAddressFailures);
-    private readonly LazyPartitionedLimiter<IPAddress> _hashingByAddress = new(address =>
-        RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions
-        {
-            PermitLimit = 1,
-            QueueLimit = MaxWaiting,
-        })
-    );
+
+    /// <summary>Admits one hash at a time.</summary>
+    private readonly ConcurrencyLimiter _hashQueue = new(OneAtATime());
+
+    // These count the passwords that hashing has found wrong.
+    private readonly FailureLimiter<(string User, IPAddress From)> _userFailures = new(MaxUserFailures);
+    private readonly FailureLimiter<IPAddress> _addressFailures = new(MaxAddressFailures);
+
+    /// <summary>
+    /// Counts the guesses that differed from the cached password. A miss already tells an attacker that the guess is
+    /// wrong, so it must count even if the guess is never hashed.
+    /// </summary>
+    private readonly FailureLimiter<(string User, IPAddress From)> _cacheMisses = new(MaxUserFailures);
 
     /// <summary>
     /// A cache of verified passwords, indexed by the account's stored hash. Without the cache, a client that sends its
@@ -75,7 +82,9 @@ internal sealed partial class PasswordHashing : IDisposable
     /// </summary>
     private readonly ConcurrentDictionary<UInt128, bool> _wrong = new();
 
-    private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
+    private readonly byte[] _digestKey = RandomNumberGenerator.GetBytes(32);
+
+    /// <summary>Stands in for the hash of a user who does not exist or has no password.</summary>
     private readonly Lazy<string> _dummyHash;
 
     /// <param name="log">Gets a warning for refused logins.</param>
@@ -83,7 +92,8 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <param name="hasher">The slow hash. Only tests and the simulator replace it.</param>
     public PasswordHashing(ILogger<PasswordHashing> log, TimeProvider time, IPasswordHasher<string>? hasher = null)
     {
-        (_log, _time) = (log, time);
+        _log = log;
+        _time = time;
         _hasher = hasher ?? new PortablePasswordHasher();
         _dummyHash = new Lazy<string>(() =>
             _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32)))
@@ -93,27 +103,29 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        _hashing.Dispose();
-        _failures.Dispose();
-        _misses.Dispose();
+        _hashQueue.Dispose();
+        _userFailures.Dispose();
+        _cacheMisses.Dispose();
         _addressFailures.Dispose();
-        _hashingByAddress.Dispose();
+        _addressQueues.Dispose();
     }
 
     /// <summary>Parses a base64-encoded bcrypt hash from a client of etcd's API.</summary>
     /// <returns>The hash, or an error if the text is not a valid hash.</returns>
-    public static (string? Hash, Problem? Problem) ReadBcrypt(string base64) =>
-        Base64.IsValid(base64)
-        && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash
-        && Bcrypt.IsUsable(hash)
-            ? (hash, null)
-            : (
-                null,
-                new Problem(
-                    ProblemType.InvalidRequest,
-                    $"hashedPassword must be a bcrypt hash of cost 4 to {Bcrypt.MaxCost}, in base64."
-                )
-            );
+    public static (string? Hash, Problem? Problem) ReadBcrypt(string base64)
+    {
+        if (Base64.IsValid(base64))
+        {
+            string hash = Encoding.Latin1.GetString(Convert.FromBase64String(base64));
+            if (Bcrypt.IsUsable(hash))
+            {
+                return (hash, null);
+            }
+        }
+
+        string detail = $"hashedPassword must be a bcrypt hash of cost 4 to {Bcrypt.MaxCost}, in base64.";
+        return (null, new Problem(ProblemType.InvalidRequest, detail));
+    }
 
     /// <summary>Hashes a new password.</summary>
     /// <returns>The hash, or an error.</returns>
@@ -124,7 +136,7 @@ internal sealed partial class PasswordHashing : IDisposable
             return (null, new Problem(ProblemType.InvalidRequest, $"A password has 1 to {MaxLength} characters."));
         }
 
-        using RateLimitLease turn = await _hashing.AcquireAsync();
+        using RateLimitLease turn = await _hashQueue.AcquireAsync();
 
         // Hash on the thread pool: the caller may be on a thread that serves sockets.
         await Task.Yield();
@@ -133,22 +145,22 @@ internal sealed partial class PasswordHashing : IDisposable
 
     /// <summary>
     /// True if the password was verified recently and is still current. The result is always false if the client's
-    /// address has too many failed logins. An attacker cannot use the password cache to bypass the limits on failed
-    /// logins in <see cref="CheckAsync"/>.
+    /// address has sent too many wrong passwords for this user, so that an attacker cannot use the cache to bypass the
+    /// limits of <see cref="CheckAsync"/>.
     /// </summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
-        (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
         if (!_verified.TryGetValue(account.Secret, out UInt128 right))
         {
             return false;
         }
 
+        (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
         bool isCorrect = right == DigestOf(password);
         bool isNewGuess = !isCorrect && !_wrong.ContainsKey(GuessOf(account.Name, account, password));
-        using RateLimitLease mayMiss = _misses.AttemptAcquire(who, permitCount: isNewGuess ? 1 : 0);
-        using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
-        return isCorrect && mayMiss.IsAcquired && mayTry.IsAcquired;
+        bool hasMissedTooOften = isNewGuess ? !_cacheMisses.TryCount(who) : _cacheMisses.IsBlocked(who);
+        bool hasFailedTooOften = _userFailures.IsBlocked(who);
+        return isCorrect && !hasMissedTooOften && !hasFailedTooOften;
     }
 
     /// <summary>
@@ -169,14 +181,13 @@ internal sealed partial class PasswordHashing : IDisposable
         IPAddress address = from ?? IPAddress.None;
         try
         {
-            Problem? refused =
-                AuthRecord.IsName(user) && password.Length <= MaxLength
-                    ? await CheckInTurnAsync(user, account, password, address, cancellationToken)
-                    : Wrong();
-            if (refused is not null && _warnings.TryPass((long)_time.GetElapsedTime(0).TotalMilliseconds, out int held))
+            bool isWellFormed = AuthRecord.IsName(user) && password.Length <= MaxLength;
+            Problem? refused = isWellFormed
+                ? await CheckInTurnAsync(user, account, password, address, cancellationToken)
+                : Wrong();
+            if (refused is not null)
             {
-                // A name that belongs to no user may be a password that was typed into the wrong field.
-                LogRefused(_log, account?.Name ?? "an unknown user", address, refused.Detail, held);
+                Warn(account, address, refused);
             }
 
             return refused;
@@ -188,6 +199,7 @@ internal sealed partial class PasswordHashing : IDisposable
         }
     }
 
+    /// <summary>Takes a check through both queues, and applies the limits on the way.</summary>
     private async ValueTask<Problem?> CheckInTurnAsync(
         string user,
         AuthAccount? account,
@@ -197,35 +209,41 @@ internal sealed partial class PasswordHashing : IDisposable
     )
     {
         // The failure limits are checked after the wait, so that queued guesses cannot bypass them.
-        using RateLimitLease permit = await _hashingByAddress.AcquireAsync(address, cancellationToken);
-        using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
-        if (!mayTryAny.IsAcquired)
+        using RateLimitLease addressTurn = await _addressQueues.AcquireAsync(address, cancellationToken);
+        if (_addressFailures.IsBlocked(address))
         {
             return MustWait($"There were {MaxAddressFailures} wrong passwords from your address in a minute.");
         }
 
-        using RateLimitLease mayTry = _failures.AttemptAcquire((user, address), permitCount: 0);
-        if (!mayTry.IsAcquired)
+        if (_userFailures.IsBlocked((user, address)))
         {
-            return MustWait($"There were {MaxFailures} wrong passwords in a minute.");
+            return MustWait($"There were {MaxUserFailures} wrong passwords in a minute.");
         }
 
-        // Remembers counts its misses. A plain lookup here would let an attacker guess for free, by cancelling each
-        // login that has to wait.
-        if (permit.IsAcquired && account is not null && Remembers(account, password, address))
+        if (!addressTurn.IsAcquired)
+        {
+            return TooBusy();
+        }
+
+        // Remembers counts its misses. IsVerified does not, so here it would let an attacker guess for free, by
+        // cancelling each login that has to wait.
+        if (account is not null && Remembers(account, password, address))
         {
             return null;
         }
 
-        using RateLimitLease? turn = permit.IsAcquired
-            ? await _hashing.AcquireAsync(permitCount: 1, cancellationToken)
-            : null;
-        return turn?.IsAcquired == true ? await VerifyAsync(user, account, password, address) : TooBusy();
+        using RateLimitLease hashTurn = await _hashQueue.AcquireAsync(permitCount: 1, cancellationToken);
+        if (!hashTurn.IsAcquired)
+        {
+            return TooBusy();
+        }
+
+        return await VerifyAsync(user, account, password, address);
     }
 
     /// <summary>
-    /// Hashes a password, unless an earlier login in the queue had the same one. The caller must hold
-    /// <see cref="_hashing"/>.
+    /// Hashes a password, unless an earlier login in the queue had the same one. The caller must hold the turn of
+    /// <see cref="_hashQueue"/>.
     /// </summary>
     private async ValueTask<Problem?> VerifyAsync(string user, AuthAccount? account, string password, IPAddress address)
     {
@@ -235,31 +253,58 @@ internal sealed partial class PasswordHashing : IDisposable
             return Wrong();
         }
 
-        if (
-            account is not null
-            && _verified.TryGetValue(account.Secret, out UInt128 right)
-            && right == DigestOf(password)
-        )
+        if (account is not null && IsVerified(account, password))
         {
             return null;
         }
 
         // Hash on the thread pool: the caller may be on a thread that serves sockets.
         await Task.Yield();
-        string hash = account is { HasPassword: true } ? account.Secret : _dummyHash.Value;
-        bool isCorrect = account is { HasBcryptHash: true }
-            ? BCrypt.Net.BCrypt.Verify(password, hash)
-            : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed;
-        if (!isCorrect || account is null || password.Length == 0)
+
+        // Hash even for an unknown user, so that the response time does not reveal which users exist.
+        bool matches = MatchesHash(account, password);
+        if (matches && account is not null && password.Length > 0)
         {
-            Remember(_wrong, guess, true);
-            _failures.AttemptAcquire((user, address)).Dispose();
-            _addressFailures.AttemptAcquire(address).Dispose();
-            return Wrong();
+            Remember(_verified, account.Secret, DigestOf(password));
+            return null;
         }
 
-        Remember(_verified, account.Secret, DigestOf(password));
-        return null;
+        Remember(_wrong, guess, true);
+        _userFailures.TryCount((user, address));
+        _addressFailures.TryCount(address);
+        return Wrong();
+    }
+
+    private bool IsVerified(AuthAccount account, string password) =>
+        _verified.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password);
+
+    /// <summary>Computes the slow hash, and compares it with the stored one.</summary>
+    private bool MatchesHash(AuthAccount? account, string password)
+    {
+        string hash = account is { HasPassword: true } ? account.Secret : _dummyHash.Value;
+        return account is { HasBcryptHash: true }
+            ? BCrypt.Net.BCrypt.Verify(password, hash)
+            : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed;
+    }
+
+    /// <summary>
+    /// Identifies a guess. It includes the user's stored hash, because a wrong password may become the right one.
+    /// </summary>
+    private UInt128 GuessOf(string user, AuthAccount? account, string password) =>
+        DigestOf($"{user.Length} {user}{account?.Secret} {password}");
+
+    /// <summary>A fast, keyed hash for the caches.</summary>
+    private UInt128 DigestOf(string password) =>
+        new TokenHash(HMACSHA256.HashData(_digestKey, Encoding.UTF8.GetBytes(password))).Value;
+
+    private void Warn(AuthAccount? account, IPAddress address, Problem refused)
+    {
+        long nowMs = (long)_time.GetElapsedTime(0).TotalMilliseconds;
+        if (_warnings.TryPass(nowMs, out int held))
+        {
+            // A name that belongs to no user may be a password that was typed into the wrong field.
+            LogRefused(_log, account?.Name ?? "an unknown user", address, refused.Detail, held);
+        }
     }
 
     private static void Remember<TKey, TValue>(ConcurrentDictionary<TKey, TValue> cache, TKey key, TValue value)
@@ -273,15 +318,7 @@ internal sealed partial class PasswordHashing : IDisposable
         cache[key] = value;
     }
 
-    private static LazyPartitionedLimiter<TKey> Limiter<TKey>(int maxFailures)
-        where TKey : notnull =>
-        new(key =>
-            RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions
-            {
-                PermitLimit = maxFailures,
-                Window = Minute,
-            })
-        );
+    private static ConcurrencyLimiterOptions OneAtATime() => new() { PermitLimit = 1, QueueLimit = MaxWaiting };
 
     private static Problem TooBusy() =>
         new(
@@ -291,22 +328,13 @@ internal sealed partial class PasswordHashing : IDisposable
 
     private static Problem Wrong() => new(ProblemType.Unauthenticated, "The user name or the password is wrong.");
 
+    private static Problem MustWait(string why) =>
+        new(ProblemType.RateLimited, why + " Wait for a minute.") { RetryAfterSeconds = 60 };
+
     [LoggerMessage(
         1150,
         LogLevel.Warning,
         "Refused a login as {User} from {Address}: {Reason} {Held} more were refused since the last such line"
     )]
     private static partial void LogRefused(ILogger logger, string user, IPAddress address, string reason, int held);
-
-    /// <summary>
-    /// Identifies a guess. It includes the user's stored hash, because a wrong password may become the right one.
-    /// </summary>
-    private UInt128 GuessOf(string user, AuthAccount? account, string password) =>
-        DigestOf($"{user.Length} {user}{account?.Secret} {password}");
-
-    private UInt128 DigestOf(string password) =>
-        new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes(password))).Value;
-
-    private static Problem MustWait(string why) =>
-        new(ProblemType.RateLimited, why + " Wait for a minute.") { RetryAfterSeconds = 60 };
 }
