@@ -66,15 +66,7 @@ internal static class ParseErrors
 
         if (MistypedOption(parsed) is { } option)
         {
-            return command.Name == "get" && RangeHints.TryGetValue(option, out string? list)
-                    ? $"get reads one key; {list}"
-                : OptionsOf(command).Contains(option)
-                    ? $"the option before {option} needs a value{PrefixBefore(parsed, option)}"
-                : $"unknown option '{option}'"
-                    + (
-                        Suggest(option, OptionsOf(command), command.Name)
-                        ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null)
-                    );
+            return DescribeMistyped(parsed, option);
         }
 
         // With --help, the parser reports no errors, but still lists unknown commands as unmatched tokens.
@@ -85,17 +77,54 @@ internal static class ParseErrors
 
         if (parsed.UnmatchedTokens is [var word, ..])
         {
-            return IsBeforeCommand(parsed) ? UnknownCommand(word, parsed.RootCommandResult.Command)
-                : command.Subcommands.Count > 0 ? UnknownCommand(word, command)
-                : Unexpected(ForeignOption(parsed) ?? word, command);
+            return DescribeUnmatched(parsed, word);
         }
 
         ParseError error = parsed.Errors[0];
-        return error.SymbolResult is null or CommandResult && command.Subcommands.Count > 0
-            ? command is RootCommand
-                ? "a command is missing, such as get or put"
-                : $"a command is missing: {string.Join(", ", command.Subcommands.Select(known => known.Name))}"
-            : Describe(error);
+        bool isCommandMissing = error.SymbolResult is null or CommandResult && command.Subcommands.Count > 0;
+        if (!isCommandMissing)
+        {
+            return Describe(error);
+        }
+
+        return command is RootCommand
+            ? "a command is missing, such as get or put"
+            : $"a command is missing: {string.Join(", ", command.Subcommands.Select(known => known.Name))}";
+    }
+
+    private static string DescribeMistyped(ParseResult parsed, string option)
+    {
+        Command command = parsed.CommandResult.Command;
+        if (command.Name == "get" && RangeHints.TryGetValue(option, out string? list))
+        {
+            return $"get reads one key; {list}";
+        }
+
+        if (OptionsOf(command).Contains(option))
+        {
+            return $"the option before {option} needs a value{PrefixBefore(parsed, option)}";
+        }
+
+        string? advice = Suggest(option, OptionsOf(command), command.Name);
+        if (advice is null && command.Name == "put")
+        {
+            advice = "; if it is a value, put a lone -- before it";
+        }
+
+        return $"unknown option '{option}'{advice}";
+    }
+
+    private static string DescribeUnmatched(ParseResult parsed, string word)
+    {
+        if (IsBeforeCommand(parsed))
+        {
+            return UnknownCommand(word, parsed.RootCommandResult.Command);
+        }
+
+        Command command = parsed.CommandResult.Command;
+        return command.Subcommands.Count > 0
+            ? UnknownCommand(word, command)
+            : Unexpected(ForeignOption(parsed) ?? word, command);
     }
 
     /// <summary>True if an unknown word precedes a known command, as in <c>endpoint status</c>.</summary>

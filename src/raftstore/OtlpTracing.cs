@@ -54,11 +54,7 @@ internal static class OtlpTracing
     /// <exception cref="SettingsException">The endpoint or the protocol is invalid.</exception>
     internal static CollectorEndpoint? FindCollector(ServerSettings settings, Func<string, string?> environment)
     {
-        (string Source, string Text)? given =
-            settings.OtlpEndpoint is { } flag ? (settings.Flags.SourceOf("otlp-endpoint"), flag)
-            : environment("OTEL_TRACES_EXPORTER") == "none" || environment("OTEL_SDK_DISABLED") == "true" ? null
-            : Variable("ENDPOINT", environment);
-        if (given is not var (source, text))
+        if (FindEndpoint(settings, environment) is not var (source, text))
         {
             return null;
         }
@@ -73,7 +69,8 @@ internal static class OtlpTracing
         string protocol = Variable("PROTOCOL", environment) switch
         {
             null => url.Port == GrpcPort ? Grpc : Http,
-            (_, Grpc or Http) and var (_, known) => known,
+            (_, Grpc) => Grpc,
+            (_, Http) => Http,
             var (variable, unknown) => throw new SettingsException($"{variable} '{unknown}' must be {Grpc} or {Http}."),
         };
 
@@ -84,6 +81,20 @@ internal static class OtlpTracing
             isComplete ? url : new UriBuilder(url) { Path = url.AbsolutePath.TrimEnd('/') + "/v1/traces" }.Uri,
             protocol
         );
+    }
+
+    private static (string Source, string Text)? FindEndpoint(
+        ServerSettings settings,
+        Func<string, string?> environment
+    )
+    {
+        if (settings.OtlpEndpoint is { } flag)
+        {
+            return (settings.Flags.SourceOf("otlp-endpoint"), flag);
+        }
+
+        bool isDisabled = environment("OTEL_TRACES_EXPORTER") == "none" || environment("OTEL_SDK_DISABLED") == "true";
+        return isDisabled ? null : Variable("ENDPOINT", environment);
     }
 
     private static (string Source, string Text)? Variable(string suffix, Func<string, string?> environment)

@@ -297,7 +297,10 @@ internal static partial class Program
                     "A second signal ended the node at once. No acknowledged write is lost."
                 )
                 : NodeFailure.From(exception);
-            exitCode = isUnhandled ? exitCode : failure.ExitCode;
+            if (!isUnhandled)
+            {
+                exitCode = failure.ExitCode;
+            }
 
             // Printing blocks forever if nobody reads the output.
 #pragma warning disable RS0030 // The process ends whatever becomes of this thread.

@@ -30,7 +30,8 @@ internal sealed class LeaderChangeFilter(NodeId leader, long term)
         {
             _missingSinceMs = -1;
             bool isNews = leader != _leader || term != _term;
-            (_leader, _term) = (leader, term);
+            _leader = leader;
+            _term = term;
             return isNews ? LeaderChange.Found : LeaderChange.None;
         }
 

@@ -132,10 +132,18 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>The bound address for peers, as host:port; empty before the start.</summary>
     public string PeerAddress { get; private set; } = "";
 
-    public NodePhase Phase =>
-        Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping
-        : Running is not null ? NodePhase.Running
-        : NodePhase.Forming;
+    public NodePhase Phase
+    {
+        get
+        {
+            if (Volatile.Read(ref _stopping) is not null)
+            {
+                return NodePhase.Stopping;
+            }
+
+            return Running is null ? NodePhase.Forming : NodePhase.Running;
+        }
+    }
 
     /// <summary>
     /// What the node is waiting for before it can start, in one sentence for the status and health endpoints.
@@ -370,15 +378,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         Configuration initialMembers = InitialCluster.Create(
             _settings.InitialMembers.Select(initialMember => (initialMember.Name, initialMember.PeerAddress))
         );
-        NodeLog.Starting(
-            _log,
-            _settings.Name,
-            _settings.DataPath,
-            _settings.PeerListen,
-            _settings.Discover is { } target ? $"other nodes at {target}"
-                : !_settings.Join.IsEmpty ? $"joining at {string.Join(',', _settings.Join)}"
-                : $"initial members {string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}"
-        );
+        string cluster = DescribeBootstrap(initialMembers);
+        NodeLog.Starting(_log, _settings.Name, _settings.DataPath, _settings.PeerListen, cluster);
         try
         {
             _directory = DataDirectory.Open(Files, _settings.DataPath, keys: LoadDataKeys());
@@ -427,6 +428,23 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             Close();
             throw;
         }
+    }
+
+    /// <summary>Says how this node finds its cluster, for the log.</summary>
+    private string DescribeBootstrap(Configuration initialMembers)
+    {
+        if (_settings.Discover is { } target)
+        {
+            return $"other nodes at {target}";
+        }
+
+        if (!_settings.Join.IsEmpty)
+        {
+            return $"joining at {string.Join(',', _settings.Join)}";
+        }
+
+        IEnumerable<string> members = initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}");
+        return $"initial members {string.Join(',', members)}";
     }
 
     private DataKeys LoadDataKeys()

@@ -156,7 +156,8 @@ internal sealed class MemoryLimiter
     {
         lock (Gate)
         {
-            (_own.CapacityBytes, _usesShared) = (capacityBytes, maxPermitBytes > 0);
+            _own.CapacityBytes = capacityBytes;
+            _usesShared = maxPermitBytes > 0;
             MaxPermitBytes = _usesShared ? maxPermitBytes : capacityBytes;
             _overdrafts.CapacityBytes = MaxPermitBytes;
             _ceilingBytes = Math.Max(_ceilingBytes, MaxPermitBytes);
@@ -296,17 +297,7 @@ internal sealed class MemoryLimiter
         bool isOversized = _usesShared && bytes > CapacityBytes / 4;
         bool mayBorrow = isOversized || (_usesShared && AllowsBursts);
         Count(permit, -hadBytes);
-        MemoryPool? pool =
-            !isOversized
-            && _own.Fits(permit, bytes, ThresholdFactor, ((long)(CapacityBytes * Reserve.Fraction), Reserve.HeldBytes))
-                ? _own
-            : mayBorrow
-            && (
-                _shared.UsedBytes == 0
-                || _shared.Fits(permit, bytes, isOversized ? OversizedFactor : BurstFactor, countsItself: true)
-            )
-                ? _shared
-            : null;
+        MemoryPool? pool = FindPool(permit, bytes, isOversized, mayBorrow);
         permit.Pool = pool ?? permit.Pool;
         Count(permit, pool is null ? hadBytes : bytes);
         permit.NoteHeld(permit.Bytes - hadBytes);
@@ -321,6 +312,28 @@ internal sealed class MemoryLimiter
         }
 
         return pool is not null;
+    }
+
+    /// <summary>The pool that has room for a permit, preferably the limiter's own; null if there is none.</summary>
+    private MemoryPool? FindPool(Permit permit, long bytes, bool isOversized, bool mayBorrow)
+    {
+        if (!isOversized)
+        {
+            long reserveBytes = (long)(CapacityBytes * Reserve.Fraction);
+            if (_own.Fits(permit, bytes, ThresholdFactor, (reserveBytes, Reserve.HeldBytes)))
+            {
+                return _own;
+            }
+        }
+
+        if (!mayBorrow)
+        {
+            return null;
+        }
+
+        int factor = isOversized ? OversizedFactor : BurstFactor;
+        bool fitsShared = _shared.UsedBytes == 0 || _shared.Fits(permit, bytes, factor, countsItself: true);
+        return fitsShared ? _shared : null;
     }
 
     private void Count(Permit permit, long bytes)

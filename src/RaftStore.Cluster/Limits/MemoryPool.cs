@@ -54,7 +54,9 @@ internal sealed class MemoryPool
 
         void AddTo(object holder, long added)
         {
-            if ((_heldBytes[holder] = _heldBytes.GetValueOrDefault(holder) + added) == 0)
+            long heldBytes = _heldBytes.GetValueOrDefault(holder) + added;
+            _heldBytes[holder] = heldBytes;
+            if (heldBytes == 0)
             {
                 _heldBytes.Remove(holder);
             }

@@ -77,15 +77,19 @@ public sealed class HelpWriter(int terminalWidth)
         int used = 0;
         foreach (string word in line.Split(' '))
         {
-            bool isNewLine = used > 0 && used + 1 + word.Length > width;
-            wrapped
-                .Append(
-                    used == 0 ? ""
-                    : isNewLine ? "\n"
-                    : " "
-                )
-                .Append(word);
-            used = isNewLine || used == 0 ? word.Length : used + 1 + word.Length;
+            if (used > 0 && used + 1 + word.Length > width)
+            {
+                wrapped.Append('\n');
+                used = 0;
+            }
+            else if (used > 0)
+            {
+                wrapped.Append(' ');
+                used++;
+            }
+
+            wrapped.Append(word);
+            used += word.Length;
         }
 
         return wrapped.ToString();

@@ -160,14 +160,23 @@ internal static class CertificateChecks
     private static string? CheckIssuers(TlsCredentials credentials)
     {
         IEnumerable<X509Certificate2> issuers = credentials.Certificate.IntermediateCertificates;
-        return issuers
-                .Append(credentials.Certificate.TargetCertificate)
-                .Any(sent => WeakSignatures.Contains(sent.SignatureAlgorithm.Value))
-                ? "or its CA is signed with SHA-1 or MD5: ask for a signature with SHA-256"
-            : issuers.Any(issuer => RsaBitsOf(issuer) < MinRsaBits)
-                ? $"has a CA whose RSA key is shorter than {MinRsaBits} bits: use another CA"
-            : issuers.Any(issuer => issuer.NotAfter < DateTime.Now) ? DescribeFaults(X509ChainStatusFlags.NotTimeValid)
-            : null;
+        IEnumerable<X509Certificate2> chain = issuers.Append(credentials.Certificate.TargetCertificate);
+        if (chain.Any(sent => WeakSignatures.Contains(sent.SignatureAlgorithm.Value)))
+        {
+            return "or its CA is signed with SHA-1 or MD5: ask for a signature with SHA-256";
+        }
+
+        if (issuers.Any(issuer => RsaBitsOf(issuer) < MinRsaBits))
+        {
+            return $"has a CA whose RSA key is shorter than {MinRsaBits} bits: use another CA";
+        }
+
+        if (issuers.Any(issuer => issuer.NotAfter < DateTime.Now))
+        {
+            return DescribeFaults(X509ChainStatusFlags.NotTimeValid);
+        }
+
+        return null;
     }
 
     private static int? RsaBitsOf(X509Certificate2 certificate)
@@ -180,14 +189,26 @@ internal static class CertificateChecks
     {
         int? bits = RsaBitsOf(certificate);
         using ECDsa? curveKey = certificate.GetECDsaPublicKey();
-        return bits < MinRsaBits ? $"has an RSA key of {bits} bits: use at least {MinRsaBits}"
-            : bits is null
-            && !TlsCurves.Contains(curveKey?.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value)
-                ? "has a key that TLS 1.3 cannot use here: use RSA, or one of the curves P-256, P-384 and P-521"
-            : certificate
-                .Extensions.OfType<X509KeyUsageExtension>()
-                .Any(usage => !usage.KeyUsages.HasFlag(X509KeyUsageFlags.DigitalSignature))
-                ? "lacks the key usage digitalSignature, which TLS 1.3 requires: ask for a certificate with it"
-            : null;
+        if (bits < MinRsaBits)
+        {
+            return $"has an RSA key of {bits} bits: use at least {MinRsaBits}";
+        }
+
+        if (bits is null)
+        {
+            string? curve = curveKey?.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value;
+            if (!TlsCurves.Contains(curve))
+            {
+                return "has a key that TLS 1.3 cannot use here: use RSA, or one of the curves P-256, P-384 and P-521";
+            }
+        }
+
+        IEnumerable<X509KeyUsageExtension> usages = certificate.Extensions.OfType<X509KeyUsageExtension>();
+        if (usages.Any(usage => !usage.KeyUsages.HasFlag(X509KeyUsageFlags.DigitalSignature)))
+        {
+            return "lacks the key usage digitalSignature, which TLS 1.3 requires: ask for a certificate with it";
+        }
+
+        return null;
     }
 }

@@ -23,7 +23,8 @@ internal sealed class NonMemberThrottle
     {
         if (nowMs - _beganMs >= WindowMs)
         {
-            (_beganMs, _frames) = (nowMs, 0);
+            _beganMs = nowMs;
+            _frames = 0;
         }
 
         return _frames < MaxFrames ? 0 : (int)(_beganMs + WindowMs - nowMs);

@@ -36,10 +36,18 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
     /// <summary>True if the other node has any connection to this node.</summary>
     public bool HasIncoming => Array.Exists(Incoming, socket => socket is not null);
 
-    public PeerContact Contact =>
-        HasIncoming ? PeerContact.Incoming
-        : Outgoing[(int)PeerChannel.Control].IsConnected ? PeerContact.Outgoing
-        : PeerContact.None;
+    public PeerContact Contact
+    {
+        get
+        {
+            if (HasIncoming)
+            {
+                return PeerContact.Incoming;
+            }
+
+            return Outgoing[(int)PeerChannel.Control].IsConnected ? PeerContact.Outgoing : PeerContact.None;
+        }
+    }
 
     /// <summary>Allows one probe at a time, because a probe occupies a thread. Needs no lock.</summary>
     public bool TryBeginProbe() => Interlocked.Exchange(ref _isProbed, 1) == 0;

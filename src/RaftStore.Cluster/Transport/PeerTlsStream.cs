@@ -55,11 +55,7 @@ internal sealed class PeerTlsStream : IDisposable
             // The name in the certificate is checked after the peer handshake, in which the other side says which node
             // it is.
             Distrusted = certificates.Trust.EndOf(chain);
-            fault =
-                certificate is null ? "the other side has no certificate: start it with --peer-tls-cert"
-                : CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain)) is { } why
-                    ? $"the certificate {certificate.Subject} {why}"
-                : null;
+            fault = FindFault(certificate, chain);
             return fault is null;
         });
         TlsCredentials credentials = certificates.Current;
@@ -190,6 +186,18 @@ internal sealed class PeerTlsStream : IDisposable
         {
             return false;
         }
+    }
+
+    /// <summary>Why the other side's certificate is refused; null if it is accepted.</summary>
+    private static string? FindFault(X509Certificate? certificate, X509Chain? chain)
+    {
+        if (certificate is null)
+        {
+            return "the other side has no certificate: start it with --peer-tls-cert";
+        }
+
+        string? why = CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain));
+        return why is null ? null : $"the certificate {certificate.Subject} {why}";
     }
 
     private void SendHeld(int timeoutMs)

@@ -184,7 +184,11 @@ internal sealed class AuthService(
 
         AuthAccount user = rules.FindUser(name) ?? NewAccount(rules, name, isToken: false);
         user = user with { Roles = roles ?? user.Roles };
-        user = hash is null ? user : user with { Secret = hash, SecretRevision = rules.Revision + 1 };
+        if (hash is not null)
+        {
+            user = user with { Secret = hash, SecretRevision = rules.Revision + 1 };
+        }
+
         return AuthChangeResult.Put(rules, user);
     }
 
@@ -226,22 +230,32 @@ internal sealed class AuthService(
         }
 
         NewToken made = new(TokenHash.NewToken(host), lifeMs == 0 ? 0 : NowMs + lifeMs);
-        Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
-                ? AuthChangeResult.Refuse(
-                    ProblemType.AuthConflict,
-                    $"There is a token '{name}' already. Delete it first, or choose another name."
-                )
-            : FindMissingRole(rules, roles) is { } missing ? new AuthChangeResult(null, missing)
-            : AuthChangeResult.Put(
-                rules,
-                NewAccount(rules, name, isToken: true) with
-                {
-                    Roles = roles,
-                    Secret = TokenHash.Of(made.Token).ToString(),
-                    ExpiresMs = made.ExpiresMs,
-                }
-            ));
+        Problem? refused = await ChangeAsync(call, rules => AddToken(rules, name, roles, made));
         return refused is null ? (made, null) : (null, refused);
+    }
+
+    private static AuthChangeResult AddToken(AuthView rules, string name, IReadOnlyList<string> roles, NewToken made)
+    {
+        if (rules.FindToken(name) is not null)
+        {
+            return AuthChangeResult.Refuse(
+                ProblemType.AuthConflict,
+                $"There is a token '{name}' already. Delete it first, or choose another name."
+            );
+        }
+
+        if (FindMissingRole(rules, roles) is { } missing)
+        {
+            return new AuthChangeResult(null, missing);
+        }
+
+        AuthAccount account = NewAccount(rules, name, isToken: true) with
+        {
+            Roles = roles,
+            Secret = TokenHash.Of(made.Token).ToString(),
+            ExpiresMs = made.ExpiresMs,
+        };
+        return AuthChangeResult.Put(rules, account);
     }
 
     /// <summary>

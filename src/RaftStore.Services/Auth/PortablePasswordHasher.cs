@@ -27,12 +27,15 @@ internal sealed class PortablePasswordHasher : IPasswordHasher<string>
             : _pbkdf2.HashPassword(user, password);
 
     /// <inheritdoc/>
-    public PasswordVerificationResult VerifyHashedPassword(
-        string user,
-        string hashedPassword,
-        string providedPassword
-    ) =>
-        !hashedPassword.StartsWith('$') ? _pbkdf2.VerifyHashedPassword(user, hashedPassword, providedPassword)
-        : BCrypt.Net.BCrypt.Verify(providedPassword, hashedPassword) ? PasswordVerificationResult.Success
-        : PasswordVerificationResult.Failed;
+    public PasswordVerificationResult VerifyHashedPassword(string user, string hashedPassword, string providedPassword)
+    {
+        if (!hashedPassword.StartsWith('$'))
+        {
+            return _pbkdf2.VerifyHashedPassword(user, hashedPassword, providedPassword);
+        }
+
+        return BCrypt.Net.BCrypt.Verify(providedPassword, hashedPassword)
+            ? PasswordVerificationResult.Success
+            : PasswordVerificationResult.Failed;
+    }
 }

@@ -93,12 +93,10 @@ internal sealed class BackupScheduler
         BackupTarget? target = null
     )
     {
-        (_host, _settings, _log, _thread) = (
-            host,
-            settings,
-            loggers.CreateLogger("RaftStore.Backup"),
-            thread ?? BlockingThread.Real
-        );
+        _host = host;
+        _settings = settings;
+        _log = loggers.CreateLogger("RaftStore.Backup");
+        _thread = thread ?? BlockingThread.Real;
         try
         {
             _archive = target is not null
@@ -127,21 +125,18 @@ internal sealed class BackupScheduler
     public long ArchivedRevision => _writer.ArchivedRevision;
 
     /// <summary>Why backups are failing; null while they work.</summary>
-    public string? Error =>
-        _isWorking && _writer.SilentMs > HangingMs
-            ? $"{_archive.Location} does not respond"
-            : _list.Error
-                ?? _backup.Error
-                ?? _changes.Error
-                ?? _prune.Error
-                ?? _audit.Error
-                ?? (
-                    _writer.Damage is { } damage ? $"{damage} in {_archive.Location}; the cluster is repairing that"
-                    : _writer.CanArchive || ArchivedRevision == 0 ? null
-                    : !_writer.NeedsBackup
-                        ? "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does"
-                    : $"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"
-                );
+    public string? Error
+    {
+        get
+        {
+            if (_isWorking && _writer.SilentMs > HangingMs)
+            {
+                return $"{_archive.Location} does not respond";
+            }
+
+            return _list.Error ?? _backup.Error ?? _changes.Error ?? _prune.Error ?? _audit.Error ?? ArchiveError();
+        }
+    }
 
     /// <summary>
     /// When the newest verified backup was taken. Backups with a future timestamp are ignored, so that a wrong clock
@@ -327,10 +322,14 @@ internal sealed class BackupScheduler
                     Refresh();
                 }
 
-                (job.IsDue() ? job.Run : null)?.Invoke();
+                if (job.IsDue())
+                {
+                    job.Run();
+                }
             }
 
-            (job.Error, job.BackoffMs) = (null, 0);
+            job.Error = null;
+            job.BackoffMs = 0;
         }
         catch (Exception failure)
         {
@@ -346,6 +345,24 @@ internal sealed class BackupScheduler
         LogChange();
     }
 
+    /// <summary>What is wrong with the archive although no job has failed; null if nothing is.</summary>
+    private string? ArchiveError()
+    {
+        if (_writer.Damage is { } damage)
+        {
+            return $"{damage} in {_archive.Location}; the cluster is repairing that";
+        }
+
+        if (_writer.CanArchive || ArchivedRevision == 0)
+        {
+            return null;
+        }
+
+        return _writer.NeedsBackup
+            ? $"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"
+            : "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does";
+    }
+
     private void Fail(BackupJob job, Exception failure)
     {
         _writer.ReleaseChanges();
@@ -353,17 +370,23 @@ internal sealed class BackupScheduler
 
         // The target may be full of backups that the retention flags, which may have been lowered since, no longer
         // select.
-        _justVerified ??= job == _backup && _writer.Backups is [.., var newest] ? newest : null;
+        if (_justVerified is null && job == _backup && _writer.Backups is [.., var newest])
+        {
+            _justVerified = newest;
+        }
+
         job.BackoffMs = Math.Min(job.MaxBackoffMs, Math.Max(MaxTickMs, 2 * job.BackoffMs));
         job.RetryMs = NowMs + job.BackoffMs;
+        if (failure is OperationCanceledException && IsStopping)
+        {
+            return;
+        }
+
         string reason =
             failure is RevisionCompactedException
                 ? "the values overwritten meanwhile did not fit into --max-memory. Raise that or --backup-rate"
                 : failure.Message.TrimEnd('.');
-        job.Error =
-            failure is OperationCanceledException && IsStopping
-                ? job.Error
-                : $"cannot {job.Verb} {_archive.Location}: {reason}";
+        job.Error = $"cannot {job.Verb} {_archive.Location}: {reason}";
     }
 
     /// <summary>
@@ -431,10 +454,15 @@ internal sealed class BackupScheduler
         bool isDue =
             !(Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs))
             || (needsNewStart && NowMs >= _nextUnscheduled.AtMs);
-        _expectedBackup =
-            !isDue ? null
-            : _expectedBackup is { } expected && expected.After == newest ? expected
-            : (newest, NowMs);
+        if (!isDue)
+        {
+            _expectedBackup = null;
+        }
+        else if (_expectedBackup is not { } expected || expected.After != newest)
+        {
+            _expectedBackup = (newest, NowMs);
+        }
+
         long uploadMs = (_host.StartedReplica.View?.UsedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;
         return isDue && (_isLeader || NowMs >= _expectedBackup?.SinceMs + GraceMs + (SlowestUpload * uploadMs));
     }

@@ -59,12 +59,10 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
     )
     {
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
-        if (
-            (
-                isStale ? permissions.CheckCaughtUp() : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs))
-            ) is
-            { } refused
-        )
+        Problem? refused = isStale
+            ? permissions.CheckCaughtUp()
+            : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs));
+        if (refused is not null)
         {
             return refused;
         }
@@ -73,9 +71,12 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
         if (captured is null)
         {
             NodeStatus status = replica.Status;
-            return status.Divergence is not null ? OutcomeMapper.Diverged()
-                : status.Loading is not null ? OutcomeMapper.Loading()
-                : OutcomeMapper.ShuttingDown();
+            if (status.Divergence is not null)
+            {
+                return OutcomeMapper.Diverged();
+            }
+
+            return status.Loading is not null ? OutcomeMapper.Loading() : OutcomeMapper.ShuttingDown();
         }
 
         if (permissions.Check(call, captured.View.Table<AuthView>()) is { } forbidden)

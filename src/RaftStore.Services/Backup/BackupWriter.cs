@@ -134,17 +134,16 @@ internal sealed class BackupWriter(
         IEnumerable<ArchiveFile> pruned = catalog.Missing.Where(file =>
             !known.Keeps(file) && ArchiveFile.ByName.Compare(file, known.Backups.Max) < 0
         );
-        manifest = (
-            manifest with
-            {
-                Backups = manifest.Backups.Except(pruned),
-                Lost = manifest.Lost.Except(pruned),
-            }
-        ).WithLost(catalog.Missing);
+        manifest = manifest with { Backups = manifest.Backups.Except(pruned), Lost = manifest.Lost.Except(pruned) };
+        manifest = manifest.WithLost(catalog.Missing);
 
         // A file counts only once the manifest names it, because nothing else would reveal its loss. Without a
         // manifest, start from the listed backups.
-        manifest = manifest.LastRevision > 0 ? manifest : manifest.WithListed(catalog.Backups);
+        if (manifest.LastRevision <= 0)
+        {
+            manifest = manifest.WithListed(catalog.Backups);
+        }
+
         catalog = catalog.Without(manifest.Lost.Union(manifest.Repaired));
         ArchiveFile[] backups = [.. catalog.Backups.Where(manifest.Keeps)];
         long reached = (catalog with { Backups = backups }).Ranges() is [.., var range] ? range.LastRevision : 0;
@@ -169,9 +168,19 @@ internal sealed class BackupWriter(
         // The first backup is written before the first manifest, so its writer gets until the next listing.
         _isPublished = catalog.Manifest?.HasSameText(manifest)
             ?? (known.LastRevision == 0 && catalog.Changes.Count == 0);
-        _written = _written is not null && catalog.Manifest?.HasSameText(_written) != false ? _written : null;
-        (_manifest, _backups, _listed) = (manifest, backups, catalog);
-        Volatile.Write(ref _stuckAt, archived == 0 ? 0 : _stuckAt);
+        if (_written is not null && catalog.Manifest?.HasSameText(_written) == false)
+        {
+            _written = null;
+        }
+
+        _manifest = manifest;
+        _backups = backups;
+        _listed = catalog;
+        if (archived == 0)
+        {
+            Volatile.Write(ref _stuckAt, 0);
+        }
+
         Volatile.Write(ref _archived, archived);
     }
 
@@ -322,11 +331,12 @@ internal sealed class BackupWriter(
     /// <returns>The bytes that were counted.</returns>
     public long Audit(long maxBytes, Action meanwhile)
     {
-        long countedBytes = 0,
-            fileBytes = 0;
+        long countedBytes = 0;
+        long fileBytes = 0;
         while (countedBytes < maxBytes && CheckNext() is (var file, var damage))
         {
-            (countedBytes, fileBytes) = (countedBytes + Math.Max(fileBytes, 32 << 10), 0);
+            countedBytes += Math.Max(fileBytes, 32 << 10);
+            fileBytes = 0;
             bool wasLost = Manifest.Repaired.Contains(file);
             if (damage is not null && !wasLost)
             {

@@ -39,7 +39,10 @@ internal sealed class WatchBatch
     public void Add(WatchResponse response, long eventBytes = 0)
     {
         _responses.Add((response, eventBytes));
-        Revision = response.Canceled ? Revision : Math.Max(Revision, response.Header!.Revision);
+        if (!response.Canceled)
+        {
+            Revision = Math.Max(Revision, response.Header!.Revision);
+        }
     }
 
     /// <summary>Keeps a watch's messages and their permit until the batch has been sent.</summary>

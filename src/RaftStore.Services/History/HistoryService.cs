@@ -284,9 +284,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     {
         Author author = view.AuthorOf(logged.Attribution);
         IEnumerable<ChangedKey> changes = logged.Changes.Select(change => new ChangedKey(
-            change.Version > 0 ? "put"
-                : change.Lease == 0 ? "delete"
-                : "expire",
+            KindOf(change),
             change.Key,
             change.Version,
             change.ValueBytes,
@@ -303,6 +301,16 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             view.IsTimeInDoubt(logged.Revision),
             logged.CommonPrefix
         );
+    }
+
+    private static string KindOf(LoggedChange change)
+    {
+        if (change.Version > 0)
+        {
+            return "put";
+        }
+
+        return change.Lease == 0 ? "delete" : "expire";
     }
 
     /// <param name="access">What the audit log says about the keys of an undo, which the request does not name.</param>

@@ -228,7 +228,8 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
                 _largest.Dequeue();
             }
 
-            (_total, _part) = ((_total.Keys + _part.Keys, _total.Bytes + _part.Bytes), default);
+            _total = (_total.Keys + _part.Keys, _total.Bytes + _part.Bytes);
+            _part = default;
         }
     }
 }

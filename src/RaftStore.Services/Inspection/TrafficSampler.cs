@@ -89,9 +89,12 @@ internal sealed class TrafficSampler(TimeProvider time)
         lock (_gate)
         {
             long now = time.GetTimestamp();
-            if (_current is not { } window || time.GetElapsedTime(_lastRead, now) > IdleTimeout)
+            SamplingWindow? window = _current;
+            if (window is null || time.GetElapsedTime(_lastRead, now) > IdleTimeout)
             {
-                (_current, _previous) = (window = new SamplingWindow(now, stride: 1), null);
+                window = new SamplingWindow(now, stride: 1);
+                _current = window;
+                _previous = null;
             }
 
             _lastRead = now;
@@ -115,7 +118,8 @@ internal sealed class TrafficSampler(TimeProvider time)
         {
             if (time.GetElapsedTime(_lastRead) > IdleTimeout)
             {
-                (_current, _previous) = (null, null);
+                _current = null;
+                _previous = null;
                 return null;
             }
 

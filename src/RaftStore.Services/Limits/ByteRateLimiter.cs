@@ -40,7 +40,11 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, NodeClock clock) : Ra
         lock (_gate)
         {
             Refill();
-            _countedMs = _used == 0 ? clock.NowMs : _countedMs;
+            if (_used == 0)
+            {
+                _countedMs = clock.NowMs;
+            }
+
             bool isAllowed = _used < bytesPerSecond;
             _used += permitCount;
             return isAllowed ? Lease.Acquired : Lease.Denied;

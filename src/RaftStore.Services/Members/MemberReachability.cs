@@ -31,11 +31,22 @@ internal sealed class MemberReachability(MemberHost host)
             return MemberProblems.Conflict($"The node at {added.Peer} {probe.Error}.");
         }
 
-        return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Error)
-            : WaitsForThisCluster(found, added) ? NameTaken(added) ?? TooOld(found, host.StartedReplica.View?.Rules)
-            : EvaluateNew(found, added.Name, added.Instance, host.Cluster) is { } reason
-                ? NameTaken(added) ?? Refusal(reason, added.Peer)
-            : TooOld(found, host.StartedReplica.View?.Rules);
+        if (probe.Node is not { } found)
+        {
+            return NameTaken(added) ?? Unreachable(added, probe.Error);
+        }
+
+        if (WaitsForThisCluster(found, added))
+        {
+            return NameTaken(added) ?? TooOld(found, host.StartedReplica.View?.Rules);
+        }
+
+        if (EvaluateNew(found, added.Name, added.Instance, host.Cluster) is { } reason)
+        {
+            return NameTaken(added) ?? Refusal(reason, added.Peer);
+        }
+
+        return TooOld(found, host.StartedReplica.View?.Rules);
     }
 
     /// <summary>

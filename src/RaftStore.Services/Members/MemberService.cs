@@ -108,11 +108,17 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         AddMemberRequest request,
         NodeId replaces,
         bool force
-    ) =>
-        MembersJson.Validate(request, out NewMember added) is { } invalid
-            ? ValueTask.FromResult(new MemberChangeOutcome(default, Members, invalid))
-        : added.Instance != 0 && replaces.IsNone ? JoinAsync(call, added, request.Rejoin == true, force)
-        : AddAsync(call, added, replaces, force);
+    )
+    {
+        if (MembersJson.Validate(request, out NewMember added) is { } invalid)
+        {
+            return ValueTask.FromResult(new MemberChangeOutcome(default, Members, invalid));
+        }
+
+        return added.Instance != 0 && replaces.IsNone
+            ? JoinAsync(call, added, request.Rejoin == true, force)
+            : AddAsync(call, added, replaces, force);
+    }
 
     /// <summary>Adds a member as a learner.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>

@@ -22,7 +22,8 @@ internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
     /// <summary>Measures the node's memory by part.</summary>
     public MemoryUsage Measure()
     {
-        (MemoryBudget budget, Replica replica) = (host.Budget, host.StartedReplica);
+        MemoryBudget budget = host.Budget;
+        Replica replica = host.StartedReplica;
         (long usedBytes, long reclaimableBytes) = replica.StoreMemory;
         long historyBytes = replica.View is { UsedBytes: > 0 } view
             ? (long)(usedBytes * Math.Min(1, (double)view.HistoryBytes / view.UsedBytes))

@@ -52,10 +52,18 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     public bool IsSuspended => IsReadReplica && StatusOrNull is { HasMemory: false } or { HasLogSpace: false };
 
     /// <summary>Why this read replica serves no data; null if it does, or if this node is not a read replica.</summary>
-    public Problem? ReadReplicaProblem =>
-        IsSuspended ? OutcomeMapper.SuspendedReadReplica(Status.HasMemory)
-        : IsNewReadReplica ? OutcomeMapper.NewReadReplica()
-        : null;
+    public Problem? ReadReplicaProblem
+    {
+        get
+        {
+            if (IsSuspended)
+            {
+                return OutcomeMapper.SuspendedReadReplica(Status.HasMemory);
+            }
+
+            return IsNewReadReplica ? OutcomeMapper.NewReadReplica() : null;
+        }
+    }
 
     /// <inheritdoc cref="ReplicaHost.Clock"/>
     public NodeClock Clock => host.Clock;

@@ -79,10 +79,11 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
         lock (_caughtUp)
         {
             long upTo = 0;
-            for ((int i, long bytes) = (0, _unreadBytes); bytes > keptBytes && _unread![i].Revision < before; i++)
+            long bytes = _unreadBytes;
+            for (int i = 0; bytes > keptBytes && _unread![i].Revision < before; i++)
             {
                 upTo = _unread[i].Revision;
-                bytes = bytes - _unread[i].MemoryBytes;
+                bytes -= _unread[i].MemoryBytes;
             }
 
             Discard(upTo);

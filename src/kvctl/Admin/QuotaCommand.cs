@@ -35,9 +35,12 @@ internal static class QuotaCommand
 
     /// <summary>Formats the prefix as an argument for <c>quota set</c>.</summary>
     private static string NameOf(PrefixQuotaInfo quota) =>
-        quota.Prefix is null ? $"--base64 {quota.Prefix64}"
-        : quota.Prefix.Length == 0 ? "''"
-        : quota.Prefix;
+        quota.Prefix switch
+        {
+            null => $"--base64 {quota.Prefix64}",
+            "" => "''",
+            _ => quota.Prefix,
+        };
 
     private static Command CreateSet()
     {
@@ -56,12 +59,16 @@ internal static class QuotaCommand
         };
         set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            (long? maxBytes, long? maxKeys) = (ParseSize(size.GetValue(session)), session.Parsed.GetValue(keys));
-            if (maxKeys < 0 || (maxBytes ?? maxKeys) is null)
+            long? maxBytes = ParseSize(size.GetValue(session));
+            long? maxKeys = session.Parsed.GetValue(keys);
+            if (maxKeys < 0)
             {
-                throw new UsageException(
-                    maxKeys < 0 ? "--keys must not be negative" : "give a SIZE such as 10MiB, --keys, or both"
-                );
+                throw new UsageException("--keys must not be negative");
+            }
+
+            if (maxBytes is null && maxKeys is null)
+            {
+                throw new UsageException("give a SIZE such as 10MiB, --keys, or both");
             }
 
             PrefixQuotaInfo quota = await session.Client.Maintenance.SetQuotaAsync(
@@ -121,12 +128,22 @@ internal static class QuotaCommand
         return delete;
     }
 
-    private static long? ParseSize(string? text) =>
-        text is null ? null
-        : Digits.TryParse(SettingsCommand.ToBytes(text), out long bytes) ? bytes
-        : throw new UsageException(
-            $"'{text}' is not a size; write a whole number of KiB, MiB, GiB, TiB or plain bytes, such as 10MiB"
-        );
+    private static long? ParseSize(string? text)
+    {
+        if (text is null)
+        {
+            return null;
+        }
+
+        if (!Digits.TryParse(SettingsCommand.ToBytes(text), out long bytes))
+        {
+            throw new UsageException(
+                $"'{text}' is not a size; write a whole number of KiB, MiB, GiB, TiB or plain bytes, such as 10MiB"
+            );
+        }
+
+        return bytes;
+    }
 
     private static void Print(Session session, string json, IEnumerable<PrefixQuotaInfo> quotas)
     {
@@ -165,9 +182,17 @@ internal static class QuotaCommand
         public byte[] Read(Session session)
         {
             string text = Text.GetValue(session);
-            return !IsBase64.GetValue(session) ? session.PrefixBytes(text)
-                : Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text)
-                : throw new UsageException($"'{text}' is not base64url");
+            if (!IsBase64.GetValue(session))
+            {
+                return session.PrefixBytes(text);
+            }
+
+            if (!Base64Url.IsValid(text))
+            {
+                throw new UsageException($"'{text}' is not base64url");
+            }
+
+            return Base64Url.DecodeFromChars(text);
         }
     }
 }

@@ -255,7 +255,7 @@ internal static class StatusCommand
             row.Status?.Revision,
             row.Status?.Keys,
             row.Status?.Bytes,
-            Alarm: row.Status?.Quota is { Alarm: true } quota ? (quota.ReadOnly ? "read-only" : "nearly-full") : null,
+            AlarmOf(row.Status?.Quota),
             row.Status?.Problems,
             Memory: row.Status?.Memory is { } memory
                 ? memory with
@@ -269,4 +269,14 @@ internal static class StatusCommand
             StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null,
             row.Status?.DataKeys
         );
+
+    private static string? AlarmOf(NodeQuota? quota)
+    {
+        if (quota is not { Alarm: true })
+        {
+            return null;
+        }
+
+        return quota.ReadOnly ? "read-only" : "nearly-full";
+    }
 }

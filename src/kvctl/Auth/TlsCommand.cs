@@ -204,10 +204,8 @@ internal static class TlsCommand
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(ca, true, false));
 
         // A certificate's validity period must lie within that of its CA.
-        (DateTimeOffset from, DateTimeOffset until) = (
-            DateTimeOffset.UtcNow - ClockSkew,
-            DateTimeOffset.UtcNow.AddDays(days)
-        );
+        DateTimeOffset from = DateTimeOffset.UtcNow - ClockSkew;
+        DateTimeOffset until = DateTimeOffset.UtcNow.AddDays(days);
         try
         {
             using X509Certificate2 certificate = request.Create(

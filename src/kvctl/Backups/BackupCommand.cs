@@ -163,18 +163,19 @@ internal sealed class BackupCommand
             PrintBackups(session, status.Backups);
         }
 
-        if (status.Target is null || status.LastError is not null)
+        if (status.LastError is { } error)
         {
-            session.Note(
-                status.LastError is { } error
-                    ? $"backups are failing: {error}"
-                    : "automatic backups are off. Start the nodes with --backup-to"
-            );
+            session.Note($"backups are failing: {error}");
+            return ExitCode.CheckFailed;
         }
 
-        return status.LastError is not null ? ExitCode.CheckFailed
-            : status.Target is null ? ExitCode.NotFound
-            : ExitCode.Ok;
+        if (status.Target is null)
+        {
+            session.Note("automatic backups are off. Start the nodes with --backup-to");
+            return ExitCode.NotFound;
+        }
+
+        return ExitCode.Ok;
     }
 
     private static int List(Session session, BackupCatalog[] catalogs)
@@ -382,16 +383,28 @@ internal sealed class BackupCommand
     /// Parses an age or a time. The time must include a time zone, because guessing the zone could shift the time by
     /// hours.
     /// </summary>
-    private static DateTime? ParseTime(string? text) =>
-        text is null ? null
-        : Moment.TryParse(text, out Moment? moment) && moment.Age is not null
-            ? moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime
-        : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
-        && DateTimeOffset.TryParse(text, out DateTimeOffset time)
-            ? time.UtcDateTime
-        : throw new UsageException(
+    private static DateTime? ParseTime(string? text)
+    {
+        if (text is null)
+        {
+            return null;
+        }
+
+        if (Moment.TryParse(text, out Moment? moment) && moment.Age is not null)
+        {
+            return moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime;
+        }
+
+        bool hasZone = text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _];
+        if (hasZone && DateTimeOffset.TryParse(text, out DateTimeOffset time))
+        {
+            return time.UtcDateTime;
+        }
+
+        throw new UsageException(
             $"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m"
         );
+    }
 
     private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) =>
         TablePrinter.Print(

@@ -145,11 +145,18 @@ internal abstract class BenchConnection : IDisposable
             await using Stream body = await response.Content.ReadAsStreamAsync(cancellationToken);
             byte[] start = new byte[MaxErrorBytes];
             await body.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellationToken);
-            string outcome =
-                start.AsSpan().IndexOf("\"outcome\":\"unknown\""u8) >= 0 ? " unknown"
-                : start.AsSpan().IndexOf("\"outcome\":\"not-applied\""u8) >= 0 ? " not-applied"
-                : "";
-            return ((int)response.StatusCode).ToString() + outcome;
+            string status = ((int)response.StatusCode).ToString();
+            if (start.AsSpan().IndexOf("\"outcome\":\"unknown\""u8) >= 0)
+            {
+                return status + " unknown";
+            }
+
+            if (start.AsSpan().IndexOf("\"outcome\":\"not-applied\""u8) >= 0)
+            {
+                return status + " not-applied";
+            }
+
+            return status;
         }
     }
 

@@ -267,9 +267,12 @@ internal sealed class CheckCharts
     private static string Name(FaultKind kind) => kind.ToString().ToLowerInvariant();
 
     private static string Duration(double us) =>
-        us >= 1_000_000 ? $"{N(us / 1_000_000)} s"
-        : us >= 1000 ? $"{N(us / 1000)} ms"
-        : $"{N(us)} µs";
+        us switch
+        {
+            >= 1_000_000 => $"{N(us / 1_000_000)} s",
+            >= 1000 => $"{N(us / 1000)} ms",
+            _ => $"{N(us)} µs",
+        };
 
     private static string N(double value) => Html.Number(value);
 

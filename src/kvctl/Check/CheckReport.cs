@@ -18,15 +18,11 @@ internal static class CheckReport
     public static string ToPage(CheckSummary summary)
     {
         StringBuilder body = new();
-        string css =
-            summary.IsSuccess ? string.Empty
-            : summary.Verdict is "undecided" or "states-unknown" ? " open"
-            : " bad";
+        string css = VerdictClasses(summary);
+        string nodes = summary.Nodes.Count == 1 ? "node" : "nodes";
+        body.Append($"<section class=\"{css}\"><h1>Game day: <span>{Html.Escape(Headline(summary))}</span></h1>\n");
         body.Append(
-            $"<section class=\"verdict{css}\"><h1>Game day: <span>{Html.Escape(Headline(summary))}</span></h1>\n"
-        );
-        body.Append(
-            $"<p class=\"soft\">{summary.StartedUtc:yyyy-MM-dd HH:mm:ss} UTC, {summary.Nodes.Count} {(summary.Nodes.Count == 1 ? "node" : "nodes")}, "
+            $"<p class=\"soft\">{summary.StartedUtc:yyyy-MM-dd HH:mm:ss} UTC, {summary.Nodes.Count} {nodes}, "
                 + $"{summary.Options.Clients} clients, {summary.DurationUs / 1e6:0.0} s</p>\n<div class=\"facts\">"
         );
         foreach ((string value, string label) in Facts(summary))
@@ -35,13 +31,12 @@ internal static class CheckReport
         }
 
         body.Append("</div>\n");
-        foreach (
-            string sentence in RuleViolations(summary)
-                .Append(Definition)
-                .Append(ExplainFailures(summary))
-                .Concat(Problems(summary))
-                .OfType<string>()
-        )
+        IEnumerable<string> sentences = RuleViolations(summary)
+            .Append(Definition)
+            .Append(ExplainFailures(summary))
+            .Concat(Problems(summary))
+            .OfType<string>();
+        foreach (string sentence in sentences)
         {
             body.Append($"<p class=\"why\">{Html.Escape(sentence)}</p>");
         }
@@ -242,6 +237,16 @@ internal static class CheckReport
         {
             yield return one;
         }
+    }
+
+    private static string VerdictClasses(CheckSummary summary)
+    {
+        if (summary.IsSuccess)
+        {
+            return "verdict";
+        }
+
+        return summary.Verdict is "undecided" or "states-unknown" ? "verdict open" : "verdict bad";
     }
 
     private static void AppendOutcomes(StringBuilder body, CheckSummary summary)

@@ -175,7 +175,11 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             // Heal the faults before stopping the clients, so that the history includes the recovery.
             await faultsOver.CancelAsync();
             await injecting;
-            durationUs = load.IsFull ? durationUs : NodeConnection.NowUs(_clock);
+            if (!load.IsFull)
+            {
+                durationUs = NodeConnection.NowUs(_clock);
+            }
+
             await over.CancelAsync();
             await Task.WhenAll(driving, coordinating);
             load.OnFull = null;

@@ -85,19 +85,20 @@ internal sealed record CheckSummary
     /// <summary>Returns a copy of this summary in which <c>LongestGap</c> is computed.</summary>
     public CheckSummary WithGap()
     {
+        IEnumerable<long> writeTimes = History
+            .Where(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Ok)
+            .Select(operation => operation.CompletedAt)
+            .Where(at => at <= DurationUs)
+            .Order();
         long last = 0;
         (long From, long To) longest = (0, 0);
-        foreach (
-            long at in History
-                .Where(operation =>
-                    operation.IsWrite && operation.Outcome == OperationOutcome.Ok && operation.CompletedAt <= DurationUs
-                )
-                .Select(operation => operation.CompletedAt)
-                .Order()
-                .Append(DurationUs)
-        )
+        foreach (long at in writeTimes.Append(DurationUs))
         {
-            longest = at - last > longest.To - longest.From ? (last, at) : longest;
+            if (at - last > longest.To - longest.From)
+            {
+                longest = (last, at);
+            }
+
             last = at;
         }
 

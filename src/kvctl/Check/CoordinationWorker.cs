@@ -131,12 +131,20 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         }
     }
 
-    private static CallOutcome OutcomeOf(Request request, JsonElement problem) =>
-        request.GoneErrors.Any(name => problem.GetProperty("type").ValueEquals("urn:raftstore:error:" + name))
-            ? CallOutcome.Gone
-        : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied")
-            ? CallOutcome.NotApplied
-        : CallOutcome.Unknown;
+    private static CallOutcome OutcomeOf(Request request, JsonElement problem)
+    {
+        if (request.GoneErrors.Any(name => problem.GetProperty("type").ValueEquals("urn:raftstore:error:" + name)))
+        {
+            return CallOutcome.Gone;
+        }
+
+        if (problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied"))
+        {
+            return CallOutcome.NotApplied;
+        }
+
+        return CallOutcome.Unknown;
+    }
 
     /// <summary>
     /// Picks the next node round-robin. Skips nodes that are in backoff after a failure, unless all nodes are in

@@ -51,12 +51,19 @@ internal static class DiffCommand
                 options,
                 cancellationToken
             );
-            await (
-                isSummary ? SummarizeAsync(session, differences, first, last)
-                : session.IsJson
-                    ? PrintJsonAsync(session, $$"""{"from":{{first}},"to":{{last}}""", differences, !options.KeysOnly)
-                : PrintTextAsync(session.Io, differences, !options.KeysOnly)
-            );
+            if (isSummary)
+            {
+                await SummarizeAsync(session, differences, first, last);
+            }
+            else if (session.IsJson)
+            {
+                await PrintJsonAsync(session, $$"""{"from":{{first}},"to":{{last}}""", differences, !options.KeysOnly);
+            }
+            else
+            {
+                await PrintTextAsync(session.Io, differences, !options.KeysOnly);
+            }
+
             return ExitCode.Ok;
         });
         return command;
@@ -82,11 +89,7 @@ internal static class DiffCommand
             }
             else
             {
-                string kind =
-                    difference.Before is null ? "created"
-                    : difference.After is null ? "deleted"
-                    : "changed";
-                io.Write($"{kind}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
+                io.Write($"{KindOf(difference)}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
             }
         }
     }
@@ -111,6 +114,16 @@ internal static class DiffCommand
         json.End();
     }
 
+    private static string KindOf(EntryDifference difference)
+    {
+        if (difference.Before is null)
+        {
+            return "created";
+        }
+
+        return difference.After is null ? "deleted" : "changed";
+    }
+
     private static async Task SummarizeAsync(
         Session session,
         IAsyncEnumerable<EntryDifference> differences,
@@ -118,13 +131,23 @@ internal static class DiffCommand
         long to
     )
     {
-        (long created, long changed, long deleted) = (0, 0, 0);
+        long created = 0;
+        long changed = 0;
+        long deleted = 0;
         await foreach (EntryDifference difference in differences)
         {
-            _ =
-                difference.Before is null ? created++
-                : difference.After is null ? deleted++
-                : changed++;
+            if (difference.Before is null)
+            {
+                created++;
+            }
+            else if (difference.After is null)
+            {
+                deleted++;
+            }
+            else
+            {
+                changed++;
+            }
         }
 
         session.Print(

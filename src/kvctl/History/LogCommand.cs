@@ -211,11 +211,21 @@ internal sealed class LogCommand
             return head + only;
         }
 
-        string counts =
-            revision.Puts == 0 ? TextFormat.Count(revision.Deletes, "delete")
-            : revision.Deletes == 0 ? TextFormat.Count(revision.Puts, "put")
-            : $"{TextFormat.Count(revision.Puts, "put")}, {TextFormat.Count(revision.Deletes, "delete")}";
-        return $"{head}{counts}\n{string.Concat(lines.Select(line => "    " + line))}{(omitted == 0 ? "" : Hints(revision, prefix, omitted))}";
+        string body = string.Concat(lines.Select(line => "    " + line));
+        string hints = omitted == 0 ? "" : Hints(revision, prefix, omitted);
+        return $"{head}{Counts(revision)}\n{body}{hints}";
+    }
+
+    private static string Counts(RevisionSummary revision)
+    {
+        string puts = TextFormat.Count(revision.Puts, "put");
+        string deletes = TextFormat.Count(revision.Deletes, "delete");
+        if (revision.Puts == 0)
+        {
+            return deletes;
+        }
+
+        return revision.Deletes == 0 ? puts : $"{puts}, {deletes}";
     }
 
     /// <summary>Says how to see the rest of a large revision, and how to undo a deletion.</summary>

@@ -43,10 +43,8 @@ internal static class ListCommand
                 start.GetValue(session),
                 end.GetValue(session)
             );
-            (long? limitValue, long? past) = (
-                limit.GetValue(session),
-                await at.ResolveAsync(session, cancellationToken)
-            );
+            long? limitValue = limit.GetValue(session);
+            long? past = await at.ResolveAsync(session, cancellationToken);
             var options = new ListOptions
             {
                 KeysOnly = keysOnly.GetValue(session),

@@ -28,7 +28,8 @@ internal static class WatchCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            (string? name, string? common) = (key.GetValue(session), prefix.GetValue(session));
+            string? name = key.GetValue(session);
+            string? common = prefix.GetValue(session);
             WatchOptions wanted = new()
             {
                 FromRevision = from.GetValue(session) switch

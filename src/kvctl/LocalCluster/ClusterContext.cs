@@ -19,17 +19,18 @@ internal sealed class ClusterContext
 
     public ClusterContext(CommandIo io, KvctlRunner kvctl, CancellationToken cancellationToken)
     {
-        (Io, _kvctl, Cancellation) = (io, kvctl, cancellationToken);
+        Io = io;
+        _kvctl = kvctl;
+        Cancellation = cancellationToken;
 
         // The wrappers in scripts/ set KVCTL_CHECKOUT.
-        string? checkout = Io.Variable("KVCTL_CHECKOUT"),
-            directory = Io.Variable("DATA_DIR");
+        string? checkout = Io.Variable("KVCTL_CHECKOUT");
+        string? directory = Io.Variable("DATA_DIR");
         Cluster = new ClusterDirectory(
             Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster")))
         );
-        (KvctlName, CommandName) = checkout is null
-            ? ("kvctl", "kvctl cluster")
-            : ("scripts/kvctl", "scripts/cluster.sh");
+        KvctlName = checkout is null ? "kvctl" : "scripts/kvctl";
+        CommandName = checkout is null ? "kvctl cluster" : "scripts/cluster.sh";
         Invocation = directory is null ? CommandName : $"DATA_DIR={directory} {CommandName}";
     }
 

@@ -364,7 +364,9 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
             );
         }
 
-        (_cluster.Size, _cluster.InitialSize, _cluster.BasePort) = (size, size, port);
+        _cluster.Size = size;
+        _cluster.InitialSize = size;
+        _cluster.BasePort = port;
     }
 
     private async Task CreateAsync(bool useTls, string? zones)

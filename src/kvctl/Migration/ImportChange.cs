@@ -21,9 +21,26 @@ internal sealed record ImportChange(ByteSequence Key, byte[]? Value)
     /// <summary>
     /// Why no cluster accepts this change, as the end of a sentence; null if the sizes are within the fixed limits.
     /// </summary>
-    public string? Fault =>
-        Key.IsEmpty ? "has an empty key"
-        : Key.Length > HardLimits.MaxKeyBytes ? $"has a key longer than {HardLimits.MaxKeyBytes >> 10} KiB"
-        : Value?.Length > HardLimits.MaxValueBytes ? $"has a value longer than {HardLimits.MaxValueBytes >> 20} MiB"
-        : null;
+    public string? Fault
+    {
+        get
+        {
+            if (Key.IsEmpty)
+            {
+                return "has an empty key";
+            }
+
+            if (Key.Length > HardLimits.MaxKeyBytes)
+            {
+                return $"has a key longer than {HardLimits.MaxKeyBytes >> 10} KiB";
+            }
+
+            if (Value?.Length > HardLimits.MaxValueBytes)
+            {
+                return $"has a value longer than {HardLimits.MaxValueBytes >> 20} MiB";
+            }
+
+            return null;
+        }
+    }
 }

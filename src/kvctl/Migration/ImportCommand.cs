@@ -219,10 +219,7 @@ internal static class ImportCommand
         {
             ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, Revision: null)
             {
-                Changes = changes.Select(change => new ImportChangeOutput(
-                    change.Before is { } before ? PairOutput.Of(before) : null,
-                    change.Value is { } value ? PairOutput.Of(new(change.Key, value)) : null
-                )),
+                Changes = changes.Select(ToOutput),
             };
             session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
             return;
@@ -233,15 +230,32 @@ internal static class ImportCommand
             DiffPrinter.Print(session.Io, change.Key.Span, change.Before?.Value.ToArray(), change.Value);
         }
 
-        session.Note(
-            $"dry run: would import {Summarize(plan, "delete")}{(plan.IsAtomic ? "" : $". It would not be atomic: {ImportPlan.Limits}")}"
-        );
+        string warning = plan.IsAtomic ? "" : $". It would not be atomic: {ImportPlan.Limits}";
+        session.Note($"dry run: would import {Summarize(plan, "delete")}{warning}");
     }
 
-    private static string Summarize(ImportPlan plan, string verb) =>
-        TextFormat.Count(plan.Puts, "key")
-        + (plan.Deletes > 0 ? $", {verb} {plan.Deletes}" : "")
-        + (plan.Unchanged > 0 ? $", {plan.Unchanged} unchanged" : "");
+    private static ImportChangeOutput ToOutput(ImportChange change)
+    {
+        PairOutput? before = change.Before is { } entry ? PairOutput.Of(entry) : null;
+        PairOutput? after = change.Value is { } value ? PairOutput.Of(new(change.Key, value)) : null;
+        return new ImportChangeOutput(before, after);
+    }
+
+    private static string Summarize(ImportPlan plan, string verb)
+    {
+        string summary = TextFormat.Count(plan.Puts, "key");
+        if (plan.Deletes > 0)
+        {
+            summary += $", {verb} {plan.Deletes}";
+        }
+
+        if (plan.Unchanged > 0)
+        {
+            summary += $", {plan.Unchanged} unchanged";
+        }
+
+        return summary;
+    }
 
     /// <summary>
     /// Raises the store's revision if the import is a migration, because clients may still hold revision numbers from

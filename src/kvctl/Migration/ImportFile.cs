@@ -19,10 +19,19 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
     /// </summary>
     public KeyRange FindBounds()
     {
-        (ByteSequence low, ByteSequence high) = (default, default);
+        ByteSequence low = default;
+        ByteSequence high = default;
         foreach (ByteSequence key in Puts.Select(put => put.Key))
         {
-            (low, high) = (low.IsEmpty || key < low ? key : low, key > high ? key : high);
+            if (low.IsEmpty || key < low)
+            {
+                low = key;
+            }
+
+            if (key > high)
+            {
+                high = key;
+            }
         }
 
         return KeyRange.Between(low, KeyRange.Only(high).End);
@@ -39,13 +48,25 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
     {
         IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
         byte[] folder = FileFormat.AsFolder(session, options.Prefix);
-        (long count, long inside, int longestKeyBytes) = (0, 0, 0);
-        (ReadOnlyMemory<byte> common, ByteSequence outside) = (default, default);
+        long count = 0;
+        long inside = 0;
+        int longestKeyBytes = 0;
+        ReadOnlyMemory<byte> common = default;
+        ByteSequence outside = default;
         ProgressTimer progress = new();
         foreach (ByteSequence key in puts.Select(put => put.Key))
         {
-            common = count++ == 0 ? key.Memory : common[..common.Span.CommonPrefixLength(key.Span)];
-            (inside, outside) = key.Span.StartsWith(folder) ? (inside + 1, outside) : (inside, key);
+            common = count == 0 ? key.Memory : common[..common.Span.CommonPrefixLength(key.Span)];
+            count++;
+            if (key.Span.StartsWith(folder))
+            {
+                inside++;
+            }
+            else
+            {
+                outside = key;
+            }
+
             longestKeyBytes = Math.Max(longestKeyBytes, key.Length);
             if (progress.TryPass())
             {
@@ -62,19 +83,25 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
         // time.
         if (options.Format != FileFormat.Json && inside > 0)
         {
-            return inside == count
-                ? new(puts, count, folder)
-                : throw new UsageException(
+            if (inside != count)
+            {
+                throw new UsageException(
                     $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(outside.Span)}' does not. "
                         + "Leave out --prefix, or export only the keys that you want"
                 );
+            }
+
+            return new(puts, count, folder);
         }
 
-        return folder.Length + longestKeyBytes > Kv.HardLimits.MaxKeyBytes
-            ? throw new UsageException(
+        if (folder.Length + longestKeyBytes > Kv.HardLimits.MaxKeyBytes)
+        {
+            throw new UsageException(
                 $"with --prefix, a key of {options.What} is longer than {Kv.HardLimits.MaxKeyBytes >> 10} KiB"
-            )
-            : new(puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] }), count, folder);
+            );
+        }
+
+        return new(puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] }), count, folder);
     }
 
     private static IEnumerable<ImportChange> Parse(

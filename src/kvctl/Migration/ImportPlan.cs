@@ -43,7 +43,9 @@ internal sealed record ImportPlan(IEnumerable<ImportChange> Changes, long Puts, 
 
     private static IEnumerable<List<ImportChange>> Split(IEnumerable<ImportChange> changes, long maxBytes)
     {
-        (List<ImportChange> batch, HashSet<ByteSequence> keys, long bytes) = ([], [], 0);
+        List<ImportChange> batch = [];
+        HashSet<ByteSequence> keys = [];
+        long bytes = 0;
         foreach (ImportChange change in changes)
         {
             if (
@@ -53,7 +55,9 @@ internal sealed record ImportPlan(IEnumerable<ImportChange> Changes, long Puts, 
             )
             {
                 yield return batch;
-                (batch, keys, bytes) = ([], [], 0);
+                batch = [];
+                keys = [];
+                bytes = 0;
             }
 
             batch.Add(change);

@@ -23,16 +23,20 @@ internal sealed class JsonFile : IDisposable
     /// <exception cref="UsageException">The file is not JSON, or is too large.</exception>
     public JsonFile(Stream input, string what)
     {
-        byte[] bytes =
-            input.Length <= MaxBytes
-                ? new byte[input.Length]
-                : throw new UsageException(
-                    $"{what} is larger than {MaxBytes >> 20} MiB; split it, or convert it to ndjson"
-                );
+        if (input.Length > MaxBytes)
+        {
+            throw new UsageException($"{what} is larger than {MaxBytes >> 20} MiB; split it, or convert it to ndjson");
+        }
+
+        byte[] bytes = new byte[input.Length];
         input.ReadExactly(bytes);
 
         // Windows PowerShell writes UTF-16 when it redirects output.
-        bytes = bytes is [0xFF, 0xFE, ..] ? Encoding.Convert(Encoding.Unicode, Encoding.UTF8, bytes) : bytes;
+        if (bytes is [0xFF, 0xFE, ..])
+        {
+            bytes = Encoding.Convert(Encoding.Unicode, Encoding.UTF8, bytes);
+        }
+
         _text = bytes.AsMemory(bytes.AsSpan().StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0);
         _what = what;
         if (_text.Span.Trim(" \t\r\n"u8).IsEmpty)

@@ -27,17 +27,26 @@ internal sealed class NestedJsonWriter(int prefixBytes)
     public void Add(StoreEntry entry)
     {
         string rest = Encoding.UTF8.GetString(entry.Key.Span[prefixBytes..]);
-        (string path, string[] names) = (rest.Replace('/', ':'), rest.Split('/'));
-        string? fault =
-            !Utf8.IsValid(entry.Key.Span) || !Utf8.IsValid(entry.Value.Span) ? "or its value is not UTF-8 text"
-            : Array.Exists(names, name => name.Length == 0) ? "has an empty name before or after a '/'"
-            : names.Length > JsonFile.MaxDepth ? $"is nested more than {JsonFile.MaxDepth} deep"
-            : !_keysByPath.TryAdd(path, entry.Key)
-                ? $"names the same setting as '{TerminalEscaper.Line(_keysByPath[path].Span)}'"
-            : null;
-        if (fault is not null)
+        string[] names = rest.Split('/');
+        if (!Utf8.IsValid(entry.Key.Span) || !Utf8.IsValid(entry.Value.Span))
         {
-            throw Refusal(entry.Key, fault);
+            throw Refusal(entry.Key, "or its value is not UTF-8 text");
+        }
+
+        if (Array.Exists(names, name => name.Length == 0))
+        {
+            throw Refusal(entry.Key, "has an empty name before or after a '/'");
+        }
+
+        if (names.Length > JsonFile.MaxDepth)
+        {
+            throw Refusal(entry.Key, $"is nested more than {JsonFile.MaxDepth} deep");
+        }
+
+        string path = rest.Replace('/', ':');
+        if (!_keysByPath.TryAdd(path, entry.Key))
+        {
+            throw Refusal(entry.Key, $"names the same setting as '{TerminalEscaper.Line(_keysByPath[path].Span)}'");
         }
 
         Section section = _root;
@@ -51,9 +60,10 @@ internal sealed class NestedJsonWriter(int prefixBytes)
                 );
             }
 
-            section = CollectionsMarshal.GetValueRefOrAddDefault(section.Children ??= [], name, out _) ??= new Section(
-                entry.Key
-            );
+            section.Children ??= [];
+            ref Section? child = ref CollectionsMarshal.GetValueRefOrAddDefault(section.Children, name, out _);
+            child ??= new Section(entry.Key);
+            section = child;
         }
 
         section.Value = entry.Value.ToString();

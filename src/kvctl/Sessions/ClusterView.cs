@@ -155,13 +155,12 @@ internal sealed class ClusterView(
     )
     {
         using RaftStoreClient client = session.Connect(options =>
-            (options.Timeout, options.AttemptTimeout, options.ConnectTimeout, options.UnreachableRounds) = (
-                timeout,
-                timeout,
-                timeout,
-                1
-            )
-        );
+        {
+            options.Timeout = timeout;
+            options.AttemptTimeout = timeout;
+            options.ConnectTimeout = timeout;
+            options.UnreachableRounds = 1;
+        });
         StatusResponse[] initial = await GetStatusesAsync(client, session.Endpoints, failed, cancellationToken);
         if (
             initial.All(response => response.Status is null)
@@ -458,8 +457,13 @@ internal sealed record MemberRow(
     /// A new leader reports a match index of 0 until it reaches the member, so the member's own applied index is used
     /// instead.
     /// </remarks>
-    public long? LagBehind(long commitIndex) =>
-        RunningStatus is not { } status ? null
-        : Member is { MatchIndex: not 0, Lag: { } lag } ? lag
-        : Math.Max(0, commitIndex - status.AppliedIndex);
+    public long? LagBehind(long commitIndex)
+    {
+        if (RunningStatus is not { } status)
+        {
+            return null;
+        }
+
+        return Member is { MatchIndex: not 0, Lag: { } lag } ? lag : Math.Max(0, commitIndex - status.AppliedIndex);
+    }
 }

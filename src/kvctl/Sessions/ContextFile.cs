@@ -54,12 +54,7 @@ internal sealed class ContextFile
     /// <exception cref="UsageException">The file cannot be read.</exception>
     public static ContextFile Read(CommandIo io)
     {
-        string? path =
-            io.Environment("XDG_CONFIG_HOME") is { } given && Path.IsPathFullyQualified(given)
-                ? Path.Combine(given, "kvctl", "contexts.json")
-            : (io.Environment("HOME") ?? io.Environment("USERPROFILE")) is { } home && Path.IsPathFullyQualified(home)
-                ? Path.Combine(home, ".config", "kvctl", "contexts.json")
-            : null;
+        string? path = FindPath(io);
         if (path is null)
         {
             return new ContextFile(path, []);
@@ -203,4 +198,20 @@ internal sealed class ContextFile
 
     private static string? Text(JsonObject json, string name) =>
         json[name] is JsonValue value && value.TryGetValue(out string? text) ? text : null;
+
+    private static string? FindPath(CommandIo io)
+    {
+        if (io.Environment("XDG_CONFIG_HOME") is { } given && Path.IsPathFullyQualified(given))
+        {
+            return Path.Combine(given, "kvctl", "contexts.json");
+        }
+
+        string? home = io.Environment("HOME") ?? io.Environment("USERPROFILE");
+        if (home is not null && Path.IsPathFullyQualified(home))
+        {
+            return Path.Combine(home, ".config", "kvctl", "contexts.json");
+        }
+
+        return null;
+    }
 }

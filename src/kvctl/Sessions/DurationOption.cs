@@ -8,7 +8,8 @@ internal sealed class DurationOption : Option<string?>
     public DurationOption(string name, string description, string? defaultValue = null)
         : base(name)
     {
-        (Description, HelpName) = (description, "DURATION");
+        Description = description;
+        HelpName = "DURATION";
         if (defaultValue is not null)
         {
             DefaultValueFactory = _ => defaultValue;

@@ -164,11 +164,19 @@ internal sealed class GlobalOptions
             ? ("--cluster-id", given)
             : ("KVCTL_CLUSTER_ID", io.Environment("KVCTL_CLUSTER_ID"));
         string id = text?.Trim() ?? "";
-        return id.Length == 0 ? null
-            : id.Length == ClusterIdLength && id.All(char.IsAsciiHexDigit) ? id.ToLowerInvariant()
-            : throw new UsageException(
+        if (id.Length == 0)
+        {
+            return null;
+        }
+
+        if (id.Length != ClusterIdLength || !id.All(char.IsAsciiHexDigit))
+        {
+            throw new UsageException(
                 $"{source} '{id}' is not a cluster's id: that is {ClusterIdLength} hexadecimal digits, and kvctl status shows it"
             );
+        }
+
+        return id.ToLowerInvariant();
     }
 
     /// <summary>Parses addresses that are separated by commas.</summary>

@@ -8,7 +8,11 @@ namespace RaftStore.Kvctl.Sessions;
 internal sealed class MomentOption : Option<string?>
 {
     public MomentOption(string name, string description, params string[] aliases)
-        : base(name, aliases) => (Description, HelpName) = (description, "MOMENT");
+        : base(name, aliases)
+    {
+        Description = description;
+        HelpName = "MOMENT";
+    }
 
     /// <summary>
     /// Parses a moment. An age becomes a time by this machine's clock, because a node's clock may be the one that is
@@ -16,13 +20,22 @@ internal sealed class MomentOption : Option<string?>
     /// </summary>
     /// <param name="name">The name of the option or argument, for error messages.</param>
     /// <exception cref="UsageException">The text is not a moment, or is in the future.</exception>
-    public static Moment Parse(string name, string text) =>
-        !Moment.TryParse(text, out Moment? moment) ? throw new UsageException($"{name} '{text}' is not {Moment.Syntax}")
-        : ChangeFormat.IsInFuture(moment.Time)
-            ? throw new UsageException(
+    public static Moment Parse(string name, string text)
+    {
+        if (!Moment.TryParse(text, out Moment? moment))
+        {
+            throw new UsageException($"{name} '{text}' is not {Moment.Syntax}");
+        }
+
+        if (ChangeFormat.IsInFuture(moment.Time))
+        {
+            throw new UsageException(
                 $"{name} '{text}' is in the future; it is now {Moment.Format(DateTimeOffset.UtcNow)}"
-            )
-        : moment.Fix(DateTimeOffset.UtcNow);
+            );
+        }
+
+        return moment.Fix(DateTimeOffset.UtcNow);
+    }
 
     /// <summary>
     /// Finds the revision of a moment, and warns if the leader's clock is ahead. Only a time needs a request.

@@ -10,7 +10,8 @@ internal sealed class NumberOption<T> : Option<T?>
     public NumberOption(string name, string description, T? defaultValue = null)
         : base(name)
     {
-        (Description, HelpName) = (description, "N");
+        Description = description;
+        HelpName = "N";
         if (defaultValue is not null)
         {
             DefaultValueFactory = _ => defaultValue;

@@ -147,10 +147,7 @@ internal static class RequestErrors
             { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
             _ when IsCertificateExpired(failure) => " " + RenewCertificate,
             { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
-                failure.Message.Contains("NameMismatch")
-                    ? " Use a host name from the certificate, or issue a new one with tls init --hosts."
-                : failure.Message.Contains("not trusted") ? " Give the cluster's CA certificate with --cacert."
-                : "",
+                TlsAdvice(failure.Message),
             { Status: null } when failure.Message.Contains("client certificate") => " Check --cert and --key.",
             { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
                 " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
@@ -160,6 +157,16 @@ internal static class RequestErrors
                 " Is the cluster up, and are these its addresses (--endpoints)?",
             _ => "",
         };
+
+    private static string TlsAdvice(string message)
+    {
+        if (message.Contains("NameMismatch"))
+        {
+            return " Use a host name from the certificate, or issue a new one with tls init --hosts.";
+        }
+
+        return message.Contains("not trusted") ? " Give the cluster's CA certificate with --cacert." : "";
+    }
 
     /// <summary>
     /// Whether a node's certificate was rejected as expired or not yet valid. Only the exception's message says why a

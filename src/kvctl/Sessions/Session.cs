@@ -110,8 +110,8 @@ internal sealed class Session : IDisposable
             ? Encoding.UTF8.GetString(Convert.FromBase64String(pair))
             : null;
 
-    /// <summary>The bearer token; null if there is none.</summary>
-    private string? Token => Login is null ? Authorization?.Parameter : null;
+    /// <summary>The bearer token; null if there is none, or if the client reads it from a file itself.</summary>
+    private string? FixedToken => TokenFile?.RenewablePath is null && Login is null ? Authorization?.Parameter : null;
 
     /// <summary>
     /// Returns the members once the cluster has a leader; null if no election ends within <see cref="Timeout"/>.
@@ -160,7 +160,7 @@ internal sealed class Session : IDisposable
             Tls = Tls,
             User = login?[0],
             Password = login?[1],
-            Token = TokenFile?.RenewablePath is null ? Token : null,
+            Token = FixedToken,
             TokenFile = TokenFile?.RenewablePath,
         };
         configure(options);

@@ -345,11 +345,17 @@ internal static class SnapshotFiles
 
     private static string Origin(ClusterId from, KvView restored)
     {
-        (string keys, AuthView auth) = (TextFormat.Count(restored.KeyCount, "key"), restored.Table<AuthView>());
-        return from != ClusterId.None
-            ? $"cluster {from}: {keys}"
-            : $"etcd: {keys}, {TextFormat.Count(restored.Table<LeasesView>().All.Count(), "lease")}, {TextFormat.Count(auth.Accounts.Count(), "user")}, "
-                + $"{TextFormat.Count(auth.Roles.Count(), "role")}; authentication is {(auth.IsEnabled ? "on" : "off")}";
+        string keys = TextFormat.Count(restored.KeyCount, "key");
+        AuthView auth = restored.Table<AuthView>();
+        if (from != ClusterId.None)
+        {
+            return $"cluster {from}: {keys}";
+        }
+
+        string leases = TextFormat.Count(restored.Table<LeasesView>().All.Count(), "lease");
+        string users = TextFormat.Count(auth.Accounts.Count(), "user");
+        string roles = TextFormat.Count(auth.Roles.Count(), "role");
+        return $"etcd: {keys}, {leases}, {users}, {roles}; authentication is {(auth.IsEnabled ? "on" : "off")}";
     }
 
     private static string Restored(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) =>

@@ -33,11 +33,30 @@ internal static class DiffPrinter
 
     private static string Body(byte[]? before, byte[]? after)
     {
-        bool isText = IsText(before) && IsText(after);
-        string? hunks = isText && ChangedLines(before, after) <= MaxChangedLines ? Hunks(before, after) : null;
-        return hunks is { Length: > 0 and <= MaxCharacters } || (before is null or [] && after is null or [])
-            ? hunks!
-            : $"{(!isText ? "Binary values" : hunks is "" ? "Values" : "Large values")} differ: {SizeOf(before)} before, {SizeOf(after)} after\n";
+        if (!IsText(before) || !IsText(after))
+        {
+            return OneLine("Binary values");
+        }
+
+        if (ChangedLines(before, after) > MaxChangedLines)
+        {
+            return OneLine("Large values");
+        }
+
+        string hunks = Hunks(before, after);
+        if (before is null or [] && after is null or [])
+        {
+            return hunks;
+        }
+
+        return hunks.Length switch
+        {
+            0 => OneLine("Values"),
+            > MaxCharacters => OneLine("Large values"),
+            _ => hunks,
+        };
+
+        string OneLine(string what) => $"{what} differ: {SizeOf(before)} before, {SizeOf(after)} after\n";
     }
 
     private static string SizeOf(byte[]? value) => value is null ? "none" : TextFormat.Count(value.Length, "byte");

@@ -10,11 +10,28 @@ internal static class FileErrors
 
     /// <param name="path">The file, as the user named it.</param>
     /// <param name="failure">The exception.</param>
-    public static string Of(string path, Exception failure) =>
-        Directory.Exists(path) ? "it is a directory"
-        : failure is UnauthorizedAccessException or StorageIoException { Errno: NoAccess } ? "permission denied"
-        : Path.GetDirectoryName(Path.GetFullPath(path)) is { } parent && !Directory.Exists(parent)
-            ? $"there is no directory {parent}"
-        : File.Exists(path) || failure is StorageIoException { Errno: not NoEntry } ? failure.Message
-        : "it does not exist";
+    public static string Of(string path, Exception failure)
+    {
+        if (Directory.Exists(path))
+        {
+            return "it is a directory";
+        }
+
+        if (failure is UnauthorizedAccessException or StorageIoException { Errno: NoAccess })
+        {
+            return "permission denied";
+        }
+
+        if (Path.GetDirectoryName(Path.GetFullPath(path)) is { } parent && !Directory.Exists(parent))
+        {
+            return $"there is no directory {parent}";
+        }
+
+        if (File.Exists(path) || failure is StorageIoException { Errno: not NoEntry })
+        {
+            return failure.Message;
+        }
+
+        return "it does not exist";
+    }
 }
