@@ -267,12 +267,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
         target[0] = Format;
         target[1] = (byte)Status;
-        target[2] = (byte)(
-            Quota is not null ? 3
-            : _deferred is not null ? 2
-            : Previous is not null ? 1
-            : 0
-        );
+        target[2] = PayloadKind();
         target[3] = Lease is null ? (byte)0 : LeaseFlag;
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], Parts.Count);
         target[8..].WriteFields(Revision, Version, Deleted);
@@ -454,6 +449,22 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
 
         return true;
+    }
+
+    /// <summary>Byte 2 of the encoding, which says whether an item, a deferred read or a quota follows.</summary>
+    private byte PayloadKind()
+    {
+        if (Quota is not null)
+        {
+            return 3;
+        }
+
+        if (_deferred is not null)
+        {
+            return 2;
+        }
+
+        return Previous is not null ? (byte)1 : (byte)0;
     }
 
     private static void WriteItem(Span<byte> target, KvItem item)

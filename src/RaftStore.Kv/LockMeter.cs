@@ -19,7 +19,11 @@ internal static class LockMeter
     internal static long MostChecks => _mostChecks;
 
     /// <summary>Turns the meter on, and forgets this thread's earlier holds.</summary>
-    internal static void Restart() => (_isOn, _mostChecks) = (true, 0);
+    internal static void Restart()
+    {
+        _isOn = true;
+        _mostChecks = 0;
+    }
 
     internal static void CountCheck()
     {

@@ -47,7 +47,9 @@ internal static class RangeQueryCodec
             | (query.CountOnly ? CountOnlyFlag : 0)
             | (query.IsDescending ? DescendingFlag : 0)
             | ((int)query.Order << OrderShift);
-        (command[0], command[1], command[2]) = (Kind, Format, (byte)flags);
+        command[0] = Kind;
+        command[1] = Format;
+        command[2] = (byte)flags;
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), start.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), end.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(12), query.Limit);

@@ -67,7 +67,8 @@ public sealed class ChangeArchiveReader
             throw Invalid($"The header is impossible: {Header}.");
         }
 
-        (_changesLeft, _revision) = (Header.Changes, Header.AfterRevision + 1);
+        _changesLeft = Header.Changes;
+        _revision = Header.AfterRevision + 1;
         for (; records > 0; records--)
         {
             (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(
@@ -116,9 +117,12 @@ public sealed class ChangeArchiveReader
         change = default;
         if (_changesLeft == 0)
         {
-            return _block.IsEmpty && _readBlock().IsEmpty
-                ? false
-                : throw Invalid($"There is data after the last change.");
+            if (!_block.IsEmpty || !_readBlock().IsEmpty)
+            {
+                throw Invalid($"There is data after the last change.");
+            }
+
+            return false;
         }
 
         ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.ChangeBytes).Span;
@@ -154,7 +158,8 @@ public sealed class ChangeArchiveReader
             keyAndValue[(int)keyBytes..],
             attribution
         );
-        (_revision, _changesLeft) = (revision, _changesLeft - 1);
+        _revision = revision;
+        _changesLeft--;
         return true;
     }
 
@@ -180,21 +185,38 @@ public sealed class ChangeArchiveReader
     private KvLease ReadLease(long id)
     {
         ReadOnlySpan<byte> bytes = Read(ChangeArchiveFormat.LeaseBytes).Span;
-        (long ttlMs, long kind, long owner) = (bytes.FieldAt(0), bytes.FieldAt(1), bytes.FieldAt(2));
-        return (ttlMs == 0 || KvLease.IsTtl(ttlMs)) && kind is >= 0 and <= 2 && owner >= 0
-            ? new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: kind == 1) { IsSession = kind == 2, Owner = owner }
-            : throw Invalid($"Lease {id} is impossible: a time to live of {ttlMs} ms, kind {kind}, owner {owner}.");
+        long ttlMs = bytes.FieldAt(0);
+        long kind = bytes.FieldAt(1);
+        long owner = bytes.FieldAt(2);
+        bool isValid = (ttlMs == 0 || KvLease.IsTtl(ttlMs)) && kind is >= 0 and <= 2 && owner >= 0;
+        if (!isValid)
+        {
+            throw Invalid($"Lease {id} is impossible: a time to live of {ttlMs} ms, kind {kind}, owner {owner}.");
+        }
+
+        return new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: kind == 1) { IsSession = kind == 2, Owner = owner };
     }
 
     private ReadOnlyMemory<byte> Read(int count)
     {
-        _part = count <= _part.Length ? _part : new byte[Math.Max(count, _part.Length / 4 * 5)];
+        if (count > _part.Length)
+        {
+            _part = new byte[Math.Max(count, _part.Length / 4 * 5)];
+        }
+
         for (int filled = 0; filled < count; )
         {
-            _block = _block.IsEmpty ? _readBlock() : _block;
-            int taken = _block.IsEmpty
-                ? throw Invalid($"The list ends before its last change.")
-                : Math.Min(_block.Length, count - filled);
+            if (_block.IsEmpty)
+            {
+                _block = _readBlock();
+            }
+
+            if (_block.IsEmpty)
+            {
+                throw Invalid($"The list ends before its last change.");
+            }
+
+            int taken = Math.Min(_block.Length, count - filled);
             _block[..taken].CopyTo(_part.AsMemory(filled));
             _block = _block[taken..];
             filled += taken;

@@ -251,10 +251,20 @@ public sealed class ChangeArchiveReplayer
     /// <summary>
     /// The revisions around a change of tables tell its order. Only a change at the restored revision needs its time.
     /// </summary>
-    private ReplayOrder OrderOf(TableChange change, ChangeArchiveReader list) =>
-        change.Revision < _applied ? ReplayOrder.Before
-        : change.Revision > _covered ? ReplayOrder.After
-        : _target.OrderOf(change, list.Header.TimeMs);
+    private ReplayOrder OrderOf(TableChange change, ChangeArchiveReader list)
+    {
+        if (change.Revision < _applied)
+        {
+            return ReplayOrder.Before;
+        }
+
+        if (change.Revision > _covered)
+        {
+            return ReplayOrder.After;
+        }
+
+        return _target.OrderOf(change, list.Header.TimeMs);
+    }
 
     private void UseTablesUpToTarget(ChangeArchiveReader changes)
     {

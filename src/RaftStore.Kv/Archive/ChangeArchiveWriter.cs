@@ -35,7 +35,9 @@ public static class ChangeArchiveWriter
         IBufferWriter<byte> target
     )
     {
-        (KvView view, VersionStore store, long position) = (reader.View, reader.Store, reader.FindFirstChange(after));
+        KvView view = reader.View;
+        VersionStore store = reader.Store;
+        long position = reader.FindFirstChange(after);
         LeasesView leases = view.Table<LeasesView>();
         ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
         WriteHeader(

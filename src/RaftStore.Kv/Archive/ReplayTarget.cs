@@ -26,7 +26,9 @@ public sealed class ReplayTarget
 
     private ReplayTarget(long timeMs, ClockHistory clocks, long lastClusterMs, long futureMs)
     {
-        (TimeMs, _bounds, _period) = (timeMs, clocks.Locate(timeMs, lastClusterMs), clocks.PeriodAt(timeMs));
+        TimeMs = timeMs;
+        _bounds = clocks.Locate(timeMs, lastClusterMs);
+        _period = clocks.PeriodAt(timeMs);
         _firstDatedRevision = clocks.Periods is [var first, ..] ? first.FirstRevision : long.MaxValue;
         _futureMs = timeMs <= futureMs ? futureMs : long.MaxValue;
     }
@@ -102,20 +104,28 @@ public sealed class ReplayTarget
         bool isAfter =
             clusterMs > Math.Min(_bounds.MaxClusterMs, _period.UntilMs)
             || (clusterMs == _period.UntilMs && change.TimeMs > TimeMs);
-        return isAfter
-                ? (
-                    change.TimeMs > _futureMs && _period.UntilMs == long.MaxValue
-                        ? ReplayOrder.Unknown
-                        : ReplayOrder.After
-                )
-            : clusterMs <= _bounds.MinClusterMs && (clusterMs < _period.FromMs || change.TimeMs <= TimeMs)
-                ? ReplayOrder.Before
-            : ReplayOrder.Unknown;
+        if (isAfter)
+        {
+            bool isDatedInFuture = change.TimeMs > _futureMs && _period.UntilMs == long.MaxValue;
+            return isDatedInFuture ? ReplayOrder.Unknown : ReplayOrder.After;
+        }
+
+        bool isBefore = clusterMs <= _bounds.MinClusterMs && (clusterMs < _period.FromMs || change.TimeMs <= TimeMs);
+        return isBefore ? ReplayOrder.Before : ReplayOrder.Unknown;
     }
 
-    private ReplayOrder OrderOf(long revision, long clusterTimeMs) =>
-        revision > _bounds.MaxRevision ? ReplayOrder.After
-        : revision <= _bounds.MinRevision || clusterTimeMs <= _bounds.MinClusterMs ? ReplayOrder.Before
-        : clusterTimeMs <= _bounds.MaxClusterMs ? ReplayOrder.Unknown
-        : ReplayOrder.After;
+    private ReplayOrder OrderOf(long revision, long clusterTimeMs)
+    {
+        if (revision > _bounds.MaxRevision)
+        {
+            return ReplayOrder.After;
+        }
+
+        if (revision <= _bounds.MinRevision || clusterTimeMs <= _bounds.MinClusterMs)
+        {
+            return ReplayOrder.Before;
+        }
+
+        return clusterTimeMs <= _bounds.MaxClusterMs ? ReplayOrder.Unknown : ReplayOrder.After;
+    }
 }

@@ -133,15 +133,21 @@ internal sealed class ChangedKeys(int expectedPuts)
         /// <summary>True if the two branches are mutually exclusive.</summary>
         internal bool Excludes(TransactionBranchNode other)
         {
-            for (
-                TransactionBranchNode own = this;
-                own != other;
-                (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!)
-            )
+            TransactionBranchNode own = this;
+            while (own != other)
             {
                 if (ReferenceEquals(own.Plan, other.Plan))
                 {
                     return true;
+                }
+
+                if (own.Depth > other.Depth)
+                {
+                    own = own.Parent!;
+                }
+                else
+                {
+                    other = other.Parent!;
                 }
             }
 

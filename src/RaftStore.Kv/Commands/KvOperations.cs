@@ -58,7 +58,8 @@ public sealed class KvOperations
             && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1
         )
         {
-            (Parts, Ranges) = (Parts + 1, Ranges + (query.Range.IsOneKey ? 0 : 1));
+            Parts++;
+            Ranges += query.Range.IsOneKey ? 0 : 1;
             AddEncoded(RangeQueryCodec.Encode(query));
         }
         else
@@ -73,7 +74,8 @@ public sealed class KvOperations
         OnlyReads &= transaction.OnlyReads;
         _nested ??= [];
         _nested.Add(transaction);
-        (Parts, Ranges) = (Parts + transaction.Parts, Ranges + transaction.Ranges);
+        Parts += transaction.Parts;
+        Ranges += transaction.Ranges;
         Add(transaction);
     }
 

@@ -215,7 +215,15 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         _historyBytes +=
             (bytesBefore > 0 ? bytesBefore + KvLimits.VersionOverheadBytes : 0)
             + (bytesAfter > 0 ? 0 : KvLimits.TombstoneBytes);
-        (Puts, Deletes) = bytesAfter > 0 ? (Puts + 1, Deletes) : (Puts, Deletes + 1);
+        if (bytesAfter > 0)
+        {
+            Puts++;
+        }
+        else
+        {
+            Deletes++;
+        }
+
         for (QuotaTable.QuotaUsageMeter? meter = _state.Quotas.Innermost(key); meter is not null; meter = meter.Outer)
         {
             _usage[meter] = _usage.GetValueOrDefault(meter) + growth;

@@ -179,7 +179,8 @@ internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : IC
             yield break;
         }
 
-        (entry.HasCheckedQuota, entry.Inline) = (true, cost.Inline);
+        entry.HasCheckedQuota = true;
+        entry.Inline = cost.Inline;
         entry.ContinueWith(Execute(chosen, entry));
         yield return null;
     }

@@ -187,12 +187,21 @@ internal sealed class TransactionCost(
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
         {
             bool isPut = CommandLayout.TryRead(command.Span, out PutCommand put);
-            if (
-                nested is not null ? ChangesNeededKey(nested, needed)
-                : isPut ? needed.Contains(put.Key.ToArray())
-                : CommandLayout.TryRead(command.Span, out DeleteCommand delete) ? needed.Contains(delete.Key.ToArray())
-                : CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range)
-            )
+            bool changesNeededKey;
+            if (nested is not null)
+            {
+                changesNeededKey = ChangesNeededKey(nested, needed);
+            }
+            else if (isPut)
+            {
+                changesNeededKey = needed.Contains(put.Key.ToArray());
+            }
+            else
+            {
+                changesNeededKey = DeletesNeededKey(command.Span);
+            }
+
+            if (changesNeededKey)
             {
                 return true;
             }
@@ -204,6 +213,16 @@ internal sealed class TransactionCost(
         }
 
         return false;
+
+        bool DeletesNeededKey(ReadOnlySpan<byte> command)
+        {
+            if (CommandLayout.TryRead(command, out DeleteCommand delete))
+            {
+                return needed.Contains(delete.Key.ToArray());
+            }
+
+            return CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range);
+        }
 
         bool Overlaps(KeyRange range) =>
             needed.Max is { } last

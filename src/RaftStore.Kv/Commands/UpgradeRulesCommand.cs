@@ -49,7 +49,11 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
 
     KvResult ICommand<UpgradeRulesCommand>.Apply(ApplyContext entry)
     {
-        entry.State.Rules = Version > entry.State.Rules ? Version : entry.State.Rules;
+        if (Version > entry.State.Rules)
+        {
+            entry.State.Rules = Version;
+        }
+
         return entry.Unchanged(KvStatus.Done);
     }
 }

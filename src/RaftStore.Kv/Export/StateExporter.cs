@@ -42,7 +42,9 @@ public sealed class StateExporter : IDisposable
     /// <summary>Begins an export. The reader must stay open until the exporter is disposed.</summary>
     public StateExporter(KvReader reader)
     {
-        (_reader, _store, _count) = (reader, reader.Store, (int)reader.View.KeyCount);
+        _reader = reader;
+        _store = reader.Store;
+        _count = (int)reader.View.KeyCount;
         _entries = new NativeSegment(Math.Max(1, _count * EntryBytes));
         _store.Moved += NoteMove;
     }
@@ -245,7 +247,8 @@ public sealed class StateExporter : IDisposable
 
             KvItemSpan item = _store[(long)(entries[isReverse ? _count - 1 - done : done] & AddressMask)].AsSpan();
             visitor(item);
-            (done, bytes) = (done + 1, bytes + item.Length);
+            done++;
+            bytes += item.Length;
         }
 
         return done;
@@ -263,7 +266,10 @@ public sealed class StateExporter : IDisposable
         int before = entries.BinarySearch(id - 1);
         for (int i = before < 0 ? ~before : before + 1; i < entries.Length && (entries[i] & ~AddressMask) == id; i++)
         {
-            entries[i] = entries[i] == moved ? id | (ulong)address : entries[i];
+            if (entries[i] == moved)
+            {
+                entries[i] = id | (ulong)address;
+            }
         }
     }
 }

@@ -68,11 +68,15 @@ public sealed class ChangeLogPage
     /// <exception cref="Auth.AccessDeniedException">The reader may read nothing in the range.</exception>
     public ChangeLogPage(KvReader reader, KeyRange range, long since, long until, int maxRevisions, int maxChanges)
     {
-        (_reader, _keys, _since) = (reader, new RangeSet(reader.View.ReadableParts(range)), ChangeId.EndOf(since));
-        (_maxRevisions, _maxChanges) = (maxRevisions, maxChanges);
+        _reader = reader;
+        _keys = new RangeSet(reader.View.ReadableParts(range));
+        _since = ChangeId.EndOf(since);
+        _maxRevisions = maxRevisions;
+        _maxChanges = maxChanges;
         using StoreLock.LockScope scope = reader.Store.EnterRead(_since);
         _start = reader.Store.FindEventAfter(_since);
-        _position = _end = reader.Store.FindEventAfter(ChangeId.EndOf(until));
+        _end = reader.Store.FindEventAfter(ChangeId.EndOf(until));
+        _position = _end;
     }
 
     /// <summary>Leaves out the revisions that deleted fewer keys than this.</summary>
@@ -161,7 +165,8 @@ public sealed class ChangeLogPage
             _bytes += OverheadBytes + (prefix?.Length ?? 0);
         }
 
-        (_current, _counts) = (null, default);
+        _current = null;
+        _counts = default;
         _listed.Clear();
     }
 }

@@ -108,9 +108,11 @@ public sealed class DiffPage
             return false;
         }
 
-        (int olderBytes, int newerBytes) = _keysOnly ? default : (older?.StoredBytes ?? 0, newer.StoredBytes);
+        int olderBytes = _keysOnly ? 0 : older?.StoredBytes ?? 0;
+        int newerBytes = _keysOnly ? 0 : newer.StoredBytes;
         _keys.Add(newer.Key.ToArray());
-        (_keyBytes, _valueBytes) = (_keyBytes + _keys[^1].Length, _valueBytes + olderBytes + newerBytes);
+        _keyBytes += _keys[^1].Length;
+        _valueBytes += olderBytes + newerBytes;
         LongestBytes = Math.Max(LongestBytes, Math.Max(olderBytes, newerBytes));
         return true;
     }

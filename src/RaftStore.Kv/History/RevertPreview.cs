@@ -118,7 +118,15 @@ public sealed class RevertPreview
 
         if (RevertCheck.IsReverted(target, current))
         {
-            (Puts, Deletes) = target is null ? (Puts, Deletes + 1) : (Puts + 1, Deletes);
+            if (target is null)
+            {
+                Deletes++;
+            }
+            else
+            {
+                Puts++;
+            }
+
             PutBytes += target?.StoredBytes + KvLimits.VersionOverheadBytes ?? 0;
         }
         else if (

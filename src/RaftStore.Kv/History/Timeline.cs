@@ -75,8 +75,10 @@ public static class Timeline
     /// </returns>
     public static (long First, long Last) RevisionsAt(this KvReader reader, long timeMs)
     {
-        (KvView view, VersionStore store) = (reader.View, reader.Store);
-        (ClockView clock, long dropped) = (view.Table<ClockView>(), view.Summary.DroppedRevision);
+        KvView view = reader.View;
+        VersionStore store = reader.Store;
+        ClockView clock = view.Table<ClockView>();
+        long dropped = view.Summary.DroppedRevision;
         ClockBounds bounds = clock.History.Locate(timeMs, view.ClusterTimeMs);
         using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(dropped));
         return (Find(bounds.MinClusterMs), Find(bounds.MaxClusterMs));
@@ -87,8 +89,14 @@ public static class Timeline
             for (long high = view.ChangeCount; next < high; )
             {
                 long middle = (next + high) >> 1;
-                (next, high) =
-                    store.EventAt(middle).Stamp.ClusterTimeMs > clusterMs ? (next, middle) : (middle + 1, high);
+                if (store.EventAt(middle).Stamp.ClusterTimeMs > clusterMs)
+                {
+                    high = middle;
+                }
+                else
+                {
+                    next = middle + 1;
+                }
             }
 
             long revision = Math.Clamp(

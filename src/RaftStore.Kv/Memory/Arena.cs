@@ -124,7 +124,9 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     {
         _segments.ForEach(segment => segment?.Memory.Dispose());
         _segments.Clear();
-        (UsedBytes, LiveBytes, _emptying) = (0, 0, null);
+        UsedBytes = 0;
+        LiveBytes = 0;
+        _emptying = null;
     }
 
     private long Allocate(int length, ref ArenaSegment? head)
@@ -175,7 +177,11 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
             return false;
         }
 
-        _emptying = _emptying == segment ? null : _emptying;
+        if (_emptying == segment)
+        {
+            _emptying = null;
+        }
+
         _segments[segment.Number] = null;
         _freeNumbers.Push(segment.Number);
         UsedBytes -= segment.UsedBytes;

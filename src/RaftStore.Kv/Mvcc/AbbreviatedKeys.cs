@@ -50,7 +50,12 @@ internal struct AbbreviatedKeys()
     internal void Reset(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         ReadOnlySpan<byte> prefix = first[..first.CommonPrefixLength(last)];
-        (_prefix, _count) = (prefix.SequenceEqual(_prefix) ? _prefix : prefix.ToArray(), 0);
+        if (!prefix.SequenceEqual(_prefix))
+        {
+            _prefix = prefix.ToArray();
+        }
+
+        _count = 0;
     }
 
     /// <summary>
@@ -73,7 +78,9 @@ internal struct AbbreviatedKeys()
     internal void Split(int position, ref AbbreviatedKeys right)
     {
         _heads[position.._count].CopyTo(right._heads);
-        (right._prefix, right._count, _count) = (_prefix, _count - position, position);
+        right._prefix = _prefix;
+        right._count = _count - position;
+        _count = position;
     }
 
     internal void Remove(int position) => _heads[(position + 1).._count--].CopyTo(_heads[position..]);

@@ -103,7 +103,11 @@ internal sealed class LeafNode : IndexNode
 
     internal LeafNode? Next { get; set; }
 
-    internal override void Recount() => (Versions, LiveKeys) = (_count, CountLive(_count));
+    internal override void Recount()
+    {
+        Versions = _count;
+        LiveKeys = CountLive(_count);
+    }
 
     internal override void PrefetchParts()
     {
@@ -263,15 +267,24 @@ internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
     internal IndexCursor Next => new IndexCursor(Leaf, Position + 1).Normalized;
 
     /// <summary>The slot before this position; null at the start of the index.</summary>
-    internal IndexCursor? Previous =>
-        Position > 0 ? new(Leaf, Position - 1)
-        : Leaf.Previous is { } previous ? new(previous, previous.Count - 1)
-        : null;
+    internal IndexCursor? Previous
+    {
+        get
+        {
+            if (Position > 0)
+            {
+                return new(Leaf, Position - 1);
+            }
+
+            return Leaf.Previous is { } previous ? new(previous, previous.Count - 1) : null;
+        }
+    }
 
     /// <summary>How many versions and how many live keys come before this position. O(log n).</summary>
     internal (long Versions, long LiveKeys) Rank()
     {
-        (long versions, long live) = (Position, Leaf.CountLive(Position));
+        long versions = Position;
+        long live = Leaf.CountLive(Position);
         for (IndexNode node = Leaf; node.Parent is { } parent; node = parent)
         {
             for (int i = 0; parent.Children[i] != node; i++)

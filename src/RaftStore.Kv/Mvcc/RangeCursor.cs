@@ -72,14 +72,17 @@ public sealed class RangeCursor
     /// <returns>False if the result is not known yet. The next call continues.</returns>
     public bool TryMeasureSorting(out long peakBytes)
     {
-        bool isOver = !IsSorted || Scan(_measured.Scan ??= BeginScan(), (in KvItemSpan item) =>
-            {
-                long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
-                (_measured.Total, _measured.Largest) = (_measured.Total + bytes, Math.Max(_measured.Largest, bytes));
-                return true;
-            });
+        bool isOver = !IsSorted || Scan(_measured.Scan ??= BeginScan(), Measure);
         peakBytes = Math.Min(_measured.Total, _measured.Largest * MaxSortedItems);
         return isOver;
+
+        bool Measure(in KvItemSpan item)
+        {
+            long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
+            _measured.Total += bytes;
+            _measured.Largest = Math.Max(_measured.Largest, bytes);
+            return true;
+        }
     }
 
     /// <summary>Passes the remaining items to a visitor.</summary>
@@ -134,7 +137,13 @@ public sealed class RangeCursor
     public void Reset(bool keepsSorted = true)
     {
         _isSortDone &= keepsSorted;
-        (_scan, _taken, More, _sorted) = (BeginScan(), 0, false, _isSortDone ? _sorted : null);
+        _scan = BeginScan();
+        _taken = 0;
+        More = false;
+        if (!_isSortDone)
+        {
+            _sorted = null;
+        }
     }
 
     /// <summary>Enumerates the remaining items. The items are copied lazily, about 64 KiB at a time.</summary>
@@ -269,8 +278,11 @@ public sealed class RangeCursor
                 .SequenceCompareTo(right.Bytes.AsSpan(right.KeyBytes)),
             _ => throw new KvInvariantException("a decoded query has an unknown order"),
         };
-        return order == 0 ? left.Bytes.AsSpan(0, left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(0, right.KeyBytes))
-            : Query.IsDescending ? -order
-            : order;
+        if (order == 0)
+        {
+            return left.Bytes.AsSpan(0, left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(0, right.KeyBytes));
+        }
+
+        return Query.IsDescending ? -order : order;
     }
 }

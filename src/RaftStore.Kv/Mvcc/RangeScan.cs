@@ -145,8 +145,11 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
             return index.Seek(_lastKey.AsSpan(0, _lastKeyBytes), isReverse ? default : ChangeId.Latest).Normalized;
         }
 
-        return !isReverse ? index.Seek(range.Start.Span).Normalized
-            : range.End is { } end ? index.Seek(end.Span)
-            : index.End;
+        if (!isReverse)
+        {
+            return index.Seek(range.Start.Span).Normalized;
+        }
+
+        return range.End is { } end ? index.Seek(end.Span) : index.End;
     }
 }

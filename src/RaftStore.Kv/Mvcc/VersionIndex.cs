@@ -91,7 +91,14 @@ internal sealed class VersionIndex(Arena arena)
         while (low < high)
         {
             int middle = (low + high) >> 1;
-            (low, high) = IsAfter(slots[middle], key, id) ? (low, middle) : (middle + 1, high);
+            if (IsAfter(slots[middle], key, id))
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return new IndexCursor(leaf, low);
@@ -145,9 +152,14 @@ internal sealed class VersionIndex(Arena arena)
     /// <summary>Prefetches the version a few slots ahead, for a forward scan.</summary>
     internal void PrefetchAfter(IndexCursor at)
     {
-        int ahead = at.Position + PrefetchSlots;
-        (LeafNode? leaf, int position) =
-            ahead < at.Leaf.Count ? (at.Leaf, ahead) : (at.Leaf.Next, ahead - at.Leaf.Count);
+        LeafNode? leaf = at.Leaf;
+        int position = at.Position + PrefetchSlots;
+        if (position >= leaf.Count)
+        {
+            position -= leaf.Count;
+            leaf = leaf.Next;
+        }
+
         if (position < leaf?.Count)
         {
             arena.Prefetch(leaf.Slots[position].Address);
@@ -200,7 +212,8 @@ internal sealed class VersionIndex(Arena arena)
 
         while (Root is InnerNode { Children: [var only] })
         {
-            (Root, only.Parent) = (only, null);
+            Root = only;
+            only.Parent = null;
         }
     }
 
@@ -212,8 +225,14 @@ internal sealed class VersionIndex(Arena arena)
         {
             int middle = (low + high) >> 1;
             int order = separators[middle].Key.AsSpan().SequenceCompareTo(key);
-            (low, high) =
-                order > 0 || (order == 0 && separators[middle].Id.IsAfter(id)) ? (low, middle) : (middle + 1, high);
+            if (order > 0 || (order == 0 && separators[middle].Id.IsAfter(id)))
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low;

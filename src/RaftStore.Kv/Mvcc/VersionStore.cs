@@ -188,10 +188,14 @@ internal sealed class VersionStore : IDisposable
             long middle = Math.Max((low + high) >> 1, high == Events.End ? high - RecentEvents : low);
             KeyVersion found = EventAt(middle);
             int order = found.Stamp.Id.CompareTo(id);
-            (low, high) =
-                order > 0 || (order == 0 && !key.IsEmpty && found.Key.SequenceCompareTo(key) > 0)
-                    ? (low, middle)
-                    : (middle + 1, high);
+            if (order > 0 || (order == 0 && !key.IsEmpty && found.Key.SequenceCompareTo(key) > 0))
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low;

@@ -205,7 +205,9 @@ public sealed class KvReader : IDisposable
     /// <returns>False if the visitor stopped.</returns>
     public bool VisitChanges(long revision, ChangeVisitor visitor, Action? afterBatch = null)
     {
-        for ((long position, long end) = (FindFirstChange(revision), View.ChangeCount); position < end; )
+        long position = FindFirstChange(revision);
+        long end = View.ChangeCount;
+        while (position < end)
         {
             using (Store.EnterRead(ChangeId.EndOf(revision)))
             {

@@ -343,15 +343,21 @@ public sealed class KvSnapshotLoader
     /// <returns>The key, followed by the original value.</returns>
     private ReadOnlySpan<byte> Decompress(ReadOnlySpan<byte> stored)
     {
-        _original =
-            _original.Length > 0 ? _original : new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
+        if (_original.Length == 0)
+        {
+            _original = new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
+        }
+
         stored[.._keyBytes].CopyTo(_original);
         int valueBytes = ValueCompression.TryDecompress(stored[_keyBytes..], _original.AsSpan(_keyBytes));
-        return valueBytes >= 0
-            ? _original.AsSpan(0, _keyBytes + valueBytes)
-            : throw new FormatException(
+        if (valueBytes < 0)
+        {
+            throw new FormatException(
                 $"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}."
             );
+        }
+
+        return _original.AsSpan(0, _keyBytes + valueBytes);
     }
 
     private void ExpectRecordOrTable()

@@ -67,7 +67,8 @@ internal sealed class SnapshotWriter(
                 int count = Math.Min(Math.Min(free.Length, part.Length - done), StepBytes);
                 part.Span.Slice(done, count).CopyTo(free);
                 target.Advance(count);
-                (done, _writtenBytes) = (done + count, _writtenBytes + count);
+                done += count;
+                _writtenBytes += count;
                 if (UncompressedBytes - _reportedBytes >= StepBytes)
                 {
                     _reportedBytes = UncompressedBytes;
@@ -125,10 +126,15 @@ internal sealed class SnapshotWriter(
         {
             store.Index.PrefetchAfter(at);
             KeyVersion version = store[at.Slot.Address];
-            if (_versionsLeft == 0 && BeginKey(version, at) is var first && first != at)
+            if (_versionsLeft == 0)
             {
+                IndexCursor first = BeginKey(version, at);
+                if (first != at && _versionsLeft > 0)
+                {
+                    version = store[first.Slot.Address];
+                }
+
                 at = first;
-                version = _versionsLeft > 0 ? store[at.Slot.Address] : version;
             }
 
             if (_versionsLeft > 0)
@@ -142,7 +148,8 @@ internal sealed class SnapshotWriter(
 
             if (i >= VersionStore.ReadBatch || _batch.WrittenCount >= BatchBytes || _totals.StoredBytes >= endBytes)
             {
-                (_key, _after) = (version.Key.ToArray(), _versionsLeft > 0 ? version.Stamp.Id : ChangeId.Latest);
+                _key = version.Key.ToArray();
+                _after = _versionsLeft > 0 ? version.Stamp.Id : ChangeId.Latest;
                 return true;
             }
         }
@@ -166,7 +173,11 @@ internal sealed class SnapshotWriter(
         {
             at = store.Index.SeekFrom(at, key, _dropped);
             IndexCursor end = store.Index.SeekFrom(at, key, _last);
-            at = store.VersionBefore(at, key) is { IsTombstone: false } ? at.Previous!.Value : at;
+            if (store.VersionBefore(at, key) is { IsTombstone: false })
+            {
+                at = at.Previous!.Value;
+            }
+
             _versionsLeft = at.Leaf == end.Leaf ? end.Position - at.Position : end.Rank().Versions - at.Rank().Versions;
         }
 
@@ -180,7 +191,8 @@ internal sealed class SnapshotWriter(
         BinaryPrimitives.WriteUInt32LittleEndian(header[4..], (uint)_versionsLeft);
         _batch.Advance(SnapshotFormat.KeyHeaderBytes);
         _batch.Write(key);
-        (_totals.Keys, _replacedBytes) = (_totals.Keys + 1, 0);
+        _totals.Keys++;
+        _replacedBytes = 0;
         return at;
     }
 

@@ -210,12 +210,25 @@ internal sealed class KvState
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
     /// <summary>Whether automatic compaction needs more time, needs more entries, or has nothing to drop.</summary>
-    internal CompactionBlocker CompactionBlocker =>
-        OldestEvent is not { } oldest ? CompactionBlocker.Nothing
-        : MayDrop(oldest) ? CompactionBlocker.Entries
-        : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None
-            ? CompactionBlocker.Time
-        : CompactionBlocker.Nothing;
+    internal CompactionBlocker CompactionBlocker
+    {
+        get
+        {
+            if (OldestEvent is not { } oldest)
+            {
+                return CompactionBlocker.Nothing;
+            }
+
+            if (MayDrop(oldest))
+            {
+                return CompactionBlocker.Entries;
+            }
+
+            bool needsTime =
+                Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None;
+            return needsTime ? CompactionBlocker.Time : CompactionBlocker.Nothing;
+        }
+    }
 
     /// <summary>
     /// Milliseconds of cluster time until the oldest event reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it already

@@ -53,16 +53,20 @@ internal record struct VersionTotals
         StoredBytes += bytes;
         if (replacedBytes > 0)
         {
-            (LiveKeys, _liveBytes, _superseded) = (LiveKeys - 1, _liveBytes - replacedBytes, _superseded + 1);
+            LiveKeys--;
+            _liveBytes -= replacedBytes;
+            _superseded++;
         }
 
         if (version.Stamp.IsTombstone)
         {
-            (_tombstones, _tombstoneKeyBytes) = (_tombstones + 1, _tombstoneKeyBytes + bytes);
+            _tombstones++;
+            _tombstoneKeyBytes += bytes;
         }
         else
         {
-            (LiveKeys, _liveBytes) = (LiveKeys + 1, _liveBytes + bytes);
+            LiveKeys++;
+            _liveBytes += bytes;
         }
     }
 
@@ -73,7 +77,8 @@ internal record struct VersionTotals
         StoredBytes -= version.Length;
         if (version.Stamp.IsTombstone)
         {
-            (_tombstones, _tombstoneKeyBytes) = (_tombstones - 1, _tombstoneKeyBytes - version.Key.Length);
+            _tombstones--;
+            _tombstoneKeyBytes -= version.Key.Length;
         }
         else
         {

@@ -46,8 +46,12 @@ internal sealed class AuthTable : StateTable
     }
 
     /// <summary>Replaces the table's contents.</summary>
-    internal void CopyFrom(AuthTable other) =>
-        (Current, _sum, _storedBytes) = (other.Current, other._sum, other._storedBytes);
+    internal void CopyFrom(AuthTable other)
+    {
+        Current = other.Current;
+        _sum = other._sum;
+        _storedBytes = other._storedBytes;
+    }
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {

@@ -68,7 +68,11 @@ internal sealed class ClockHistory
     private bool[]? _doubts;
     private (long OffsetMs, int Elections)[]? _clocks;
 
-    private ClockHistory(ImmutableArray<ClockPeriod> periods, UInt128 hash) => (Periods, Hash) = (periods, hash);
+    private ClockHistory(ImmutableArray<ClockPeriod> periods, UInt128 hash)
+    {
+        Periods = periods;
+        Hash = hash;
+    }
 
     internal ImmutableArray<ClockPeriod> Periods { get; }
 
@@ -92,7 +96,8 @@ internal sealed class ClockHistory
                 last.IdleMs < 0
                     ? period.IdleMs
                     : Math.Min(last.IdleMs + Math.Max(0, period.IdleMs), Attribution.MaxTimeMs);
-            (removed, period) = (Periods.Length - 1, period with { IdleMs = idleMs });
+            removed = Periods.Length - 1;
+            period = period with { IdleMs = idleMs };
         }
 
         UInt128 hash = unchecked(
@@ -108,7 +113,14 @@ internal sealed class ClockHistory
         for (int high = Periods.Length; after < high; )
         {
             int middle = (after + high) >> 1;
-            (after, high) = Periods[middle].FirstRevision > revision ? (after, middle) : (middle + 1, high);
+            if (Periods[middle].FirstRevision > revision)
+            {
+                high = middle;
+            }
+            else
+            {
+                after = middle + 1;
+            }
         }
 
         return after > 0 && Doubts[after - 1];
@@ -194,16 +206,21 @@ internal sealed class ClockHistory
         {
             long errorMs = Clocks[i].OffsetMs - Clocks[last].OffsetMs;
             bool isConfirmed = witness >= 0 && Clocks[last].OffsetMs - Clocks[witness].OffsetMs < errorMs / 2;
-            if (errorMs > ToleranceMs && !isConfirmed && Periods[i].TimeMs <= timeMs)
+            if (errorMs <= ToleranceMs || isConfirmed || Periods[i].TimeMs > timeMs)
+            {
+                continue;
+            }
+
+            long byEarlierClockMs = timeMs - Periods[i].OffsetMs;
+            if (byEarlierClockMs < Periods[i + 1].ClusterTimeMs)
+            {
+                earliestMs = Math.Min(earliestMs, byEarlierClockMs);
+            }
+            else if (clusterMs > lastClusterMs)
             {
                 // The pause at the election may be longer than the idle time that is known. Allow for one that is as
                 // long as the error.
-                earliestMs = Math.Min(
-                    earliestMs,
-                    timeMs - Periods[i].OffsetMs < Periods[i + 1].ClusterTimeMs ? timeMs - Periods[i].OffsetMs
-                        : clusterMs > lastClusterMs ? Math.Max(Periods[last].ClusterTimeMs, clusterMs - (2 * errorMs))
-                        : clusterMs
-                );
+                earliestMs = Math.Min(earliestMs, Math.Max(Periods[last].ClusterTimeMs, clusterMs - (2 * errorMs)));
             }
         }
 
@@ -213,11 +230,16 @@ internal sealed class ClockHistory
     private (long OffsetMs, int Elections)[] FindClocks()
     {
         var clocks = new (long OffsetMs, int Elections)[Periods.Length];
-        (long idleMs, int elections) = (0, 0);
+        long idleMs = 0;
+        int elections = 0;
         for (int i = 0; i < clocks.Length; i++)
         {
-            (idleMs, elections) =
-                Periods[i].IdleMs < 0 ? (idleMs, elections) : (idleMs + Periods[i].IdleMs, elections + 1);
+            if (Periods[i].IdleMs >= 0)
+            {
+                idleMs += Periods[i].IdleMs;
+                elections++;
+            }
+
             clocks[i] = (Periods[i].OffsetMs - idleMs, elections);
         }
 
@@ -236,7 +258,10 @@ internal sealed class ClockHistory
                     growthMs > ToleranceMs
                     && (Clocks[i].Elections == Clocks[trusted].Elections || WasBehind(i, trusted))
                 );
-            trusted = doubts[i] ? trusted : i;
+            if (!doubts[i])
+            {
+                trusted = i;
+            }
         }
 
         return doubts;
@@ -248,7 +273,8 @@ internal sealed class ClockHistory
     /// </summary>
     private bool WasBehind(int index, int trusted)
     {
-        (long ownMs, long laterMs) = (Clocks[index].OffsetMs, Clocks[trusted].OffsetMs);
+        long ownMs = Clocks[index].OffsetMs;
+        long laterMs = Clocks[trusted].OffsetMs;
         return Clocks[Math.Max(0, index - Witnesses)..index]
             .Any(earlier =>
                 earlier.OffsetMs > ownMs + ToleranceMs && Math.Abs(laterMs - earlier.OffsetMs) < (laterMs - ownMs) / 2

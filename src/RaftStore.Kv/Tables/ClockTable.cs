@@ -20,19 +20,30 @@ internal sealed class ClockTable : StateTable
     internal long TimeAt(long clusterTimeMs) =>
         _offsetMs is { } offsetMs ? Math.Clamp(unchecked(clusterTimeMs + offsetMs), 1, Attribution.MaxTimeMs) : 0;
 
-    internal void Add(ClockPeriod period) =>
-        (_history, _offsetMs, _view) = (_history.With(period), period.OffsetMs, null);
+    internal void Add(ClockPeriod period)
+    {
+        _history = _history.With(period);
+        _offsetMs = period.OffsetMs;
+        _view = null;
+    }
 
     /// <summary>Records the cluster time of a revision that leaves the history.</summary>
     internal void NoteDropped(long clusterTimeMs)
     {
         if (IsSet && clusterTimeMs != _droppedMs)
         {
-            (_droppedMs, _view) = (clusterTimeMs, null);
+            _droppedMs = clusterTimeMs;
+            _view = null;
         }
     }
 
-    internal void Clear() => (_history, _droppedMs, _offsetMs, _view) = (ClockHistory.Empty, 0, null, null);
+    internal void Clear()
+    {
+        _history = ClockHistory.Empty;
+        _droppedMs = 0;
+        _offsetMs = null;
+        _view = null;
+    }
 
     internal override TableView Freeze() => _view ??= new ClockView(_history, _droppedMs);
 
@@ -40,7 +51,8 @@ internal sealed class ClockTable : StateTable
     {
         if (record.Length == sizeof(long))
         {
-            (_droppedMs, _view) = (BinaryPrimitives.ReadInt64LittleEndian(record), null);
+            _droppedMs = BinaryPrimitives.ReadInt64LittleEndian(record);
+            _view = null;
             return IsSet && _droppedMs >= 0;
         }
 

@@ -43,7 +43,11 @@ internal sealed class FormerAccountTable : StateTable
     }
 
     /// <summary>Replaces the table's contents.</summary>
-    internal void CopyFrom(FormerAccountTable other) => (_view, _storedBytes) = (other._view, other._storedBytes);
+    internal void CopyFrom(FormerAccountTable other)
+    {
+        _view = other._view;
+        _storedBytes = other._storedBytes;
+    }
 
     internal override TableView Freeze() => _view;
 

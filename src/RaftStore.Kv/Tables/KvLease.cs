@@ -78,10 +78,18 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// The lease's kind, as encoded in snapshots and the state hash: 1 for a single-key lease, 2 for a session,
     /// otherwise 0.
     /// </summary>
-    internal uint Kind =>
-        IsSingleKey ? 1U
-        : IsSession ? 2U
-        : 0;
+    internal uint Kind
+    {
+        get
+        {
+            if (IsSingleKey)
+            {
+                return 1;
+            }
+
+            return IsSession ? 2U : 0;
+        }
+    }
 
     /// <summary>
     /// The sequence number up to which the session's results may have been discarded. Writes up to this sequence number

@@ -53,7 +53,9 @@ internal sealed class LoginTable : StateTable
     {
         _order.Clear();
         _byAccount.Clear();
-        (_logins, _sum, _view) = (_logins.Clear(), UInt128.Zero, null);
+        _logins = _logins.Clear();
+        _sum = UInt128.Zero;
+        _view = null;
     }
 
     /// <summary>Removes expired logins, oldest first.</summary>

@@ -25,8 +25,12 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
     /// </summary>
     private RangeSet? _within;
 
-    private PackedKeySet(ImmutableList<byte[]> pages, int count, long bytes) =>
-        (_pages, Count, Bytes) = (pages, count, bytes);
+    private PackedKeySet(ImmutableList<byte[]> pages, int count, long bytes)
+    {
+        _pages = pages;
+        Count = count;
+        Bytes = bytes;
+    }
 
     /// <inheritdoc/>
     public int Count { get; }
@@ -95,11 +99,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
             "a lease lacks one of its keys"
         );
         byte[] rest = [.. page.AsSpan(0, offset), .. page.AsSpan(After(page, offset))];
-        ImmutableList<byte[]> pages =
-            rest.Length == 0 ? _pages.RemoveAt(number)
-            : number > 0 && _pages[number - 1].Length + rest.Length <= PageBytes / 2
-                ? _pages.SetItem(number - 1, [.. _pages[number - 1], .. rest]).RemoveAt(number)
-            : _pages.SetItem(number, rest);
+        ImmutableList<byte[]> pages = WithShrunkPage(number, rest);
         return new PackedKeySet(pages, Count - 1, Bytes - sizeof(int) - key.Length) { _within = _within };
     }
 
@@ -129,13 +129,32 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
         }
     }
 
+    /// <summary>Replaces a page. An empty page is removed, and a small one is merged into the page before it.</summary>
+    private ImmutableList<byte[]> WithShrunkPage(int number, byte[] page)
+    {
+        if (page.Length == 0)
+        {
+            return _pages.RemoveAt(number);
+        }
+
+        if (number > 0 && _pages[number - 1].Length + page.Length <= PageBytes / 2)
+        {
+            return _pages.SetItem(number - 1, [.. _pages[number - 1], .. page]).RemoveAt(number);
+        }
+
+        return _pages.SetItem(number, page);
+    }
+
     /// <summary>The first key at or after <paramref name="start"/>; empty if there is none.</summary>
     private ReadOnlySpan<byte> FirstFrom(ReadOnlyMemory<byte> start)
     {
         (int number, byte[] page, int offset) = Find(Pack(start.Span));
-        return offset < page.Length ? KeyAt(page, offset)
-            : number + 1 < _pages.Count ? KeyAt(_pages[number + 1], 0)
-            : default;
+        if (offset < page.Length)
+        {
+            return KeyAt(page, offset);
+        }
+
+        return number + 1 < _pages.Count ? KeyAt(_pages[number + 1], 0) : default;
     }
 
     /// <summary>The position of a packed key, or the position at which to insert it.</summary>

@@ -95,19 +95,25 @@ internal sealed class QuotaTable : StateTable
     internal void Set(PrefixQuota quota)
     {
         Freeze();
-        (ImmutableList<PrefixQuota> all, UInt128 hash) = (_view.Items, _view.Hash);
+        ImmutableList<PrefixQuota> all = _view.Items;
+        UInt128 hash = _view.Hash;
         int position = Search(quota.Prefix.Span);
         if (position >= 0)
         {
-            (all, hash) = (all.RemoveAt(position), unchecked(hash - all[position].Hash()));
+            hash = unchecked(hash - all[position].Hash());
+            all = all.RemoveAt(position);
             _meters.RemoveAt(position);
             _storedBytes -= TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
+        else
+        {
+            position = ~position;
+        }
 
-        position = position >= 0 ? position : ~position;
         if (quota.HasLimit)
         {
-            (all, hash) = (all.Insert(position, quota), unchecked(hash + quota.Hash()));
+            hash = unchecked(hash + quota.Hash());
+            all = all.Insert(position, quota);
             _meters.Insert(position, new QuotaUsageMeter(quota));
             _storedBytes += TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
@@ -115,7 +121,8 @@ internal sealed class QuotaTable : StateTable
         for (; position < _meters.Count; position++)
         {
             QuotaUsageMeter meter = _meters[position];
-            (meter.Position, meter.Outer) = (position, Enclosing(position, meter.Prefix.Span));
+            meter.Outer = Enclosing(position, meter.Prefix.Span);
+            meter.Position = position;
         }
 
         _view = new QuotasView(all, hash);
@@ -126,14 +133,13 @@ internal sealed class QuotaTable : StateTable
     {
         if (_changed.Count > 0)
         {
-            (ImmutableList<PrefixQuota> all, UInt128 hash) = (_view.Items, _view.Hash);
+            ImmutableList<PrefixQuota> all = _view.Items;
+            UInt128 hash = _view.Hash;
             foreach (QuotaUsageMeter meter in _changed)
             {
                 PrefixQuota quota = meter.Read();
-                (all, hash) = (
-                    all.SetItem(meter.Position, quota),
-                    unchecked(hash - all[meter.Position].Hash() + quota.Hash())
-                );
+                hash = unchecked(hash - all[meter.Position].Hash() + quota.Hash());
+                all = all.SetItem(meter.Position, quota);
                 meter.IsChanged = false;
             }
 
@@ -173,7 +179,14 @@ internal sealed class QuotaTable : StateTable
                 return middle;
             }
 
-            (low, high) = order < 0 ? (middle + 1, high) : (low, middle);
+            if (order < 0)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return ~low;
@@ -236,7 +249,11 @@ internal sealed class QuotaTable : StateTable
 /// <summary>The quotas of prefixes as of one applied index. Each <see cref="PrefixQuota"/> is one record.</summary>
 public sealed class QuotasView : TableView
 {
-    internal QuotasView(ImmutableList<PrefixQuota> items, UInt128 hash) => (Items, Hash) = (items, hash);
+    internal QuotasView(ImmutableList<PrefixQuota> items, UInt128 hash)
+    {
+        Items = items;
+        Hash = hash;
+    }
 
     /// <summary>The quotas, ordered by prefix.</summary>
     public IReadOnlyList<PrefixQuota> All => Items;

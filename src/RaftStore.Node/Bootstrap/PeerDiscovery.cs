@@ -95,7 +95,9 @@ public sealed class PeerDiscovery
     {
         lock (_gate)
         {
-            (_choice, _isFirm, _isPinned) = (initialMembers, true, true);
+            _choice = initialMembers;
+            _isFirm = true;
+            _isPinned = true;
         }
     }
 

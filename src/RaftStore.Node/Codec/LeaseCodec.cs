@@ -36,7 +36,9 @@ internal static class LeaseCodec
     /// <summary>Decodes the message after the envelope. Returns null if it has no lease, or too many.</summary>
     public static LeaseRequest? DecodeRequest(FrameEnvelope envelope, ref FrameReader reader)
     {
-        (ulong id, bool renews, uint count) = (reader.UInt64(), reader.Bool(), reader.UInt32());
+        ulong id = reader.UInt64();
+        bool renews = reader.Bool();
+        uint count = reader.UInt32();
         if (count is 0 or > RenewLeasesCommand.MaxCount)
         {
             return null;
@@ -54,7 +56,8 @@ internal static class LeaseCodec
     /// <summary>Decodes the message after the envelope. Returns null if it has too many leases.</summary>
     public static LeaseResponse? DecodeResponse(FrameEnvelope envelope, ref FrameReader reader)
     {
-        (ulong id, uint count) = (reader.UInt64(), reader.UInt32());
+        ulong id = reader.UInt64();
+        uint count = reader.UInt32();
         if (count > RenewLeasesCommand.MaxCount)
         {
             return null;

@@ -59,12 +59,14 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         }
 
         long latencyUs = Math.Max(1, nowUs - grantedUs);
-        (_baseUs, _periodMinUs) = (Math.Min(_baseUs, latencyUs), Math.Min(_periodMinUs, latencyUs));
+        _baseUs = Math.Min(_baseUs, latencyUs);
+        _periodMinUs = Math.Min(_periodMinUs, latencyUs);
         if (grantedUs >= _drainsSinceUs)
         {
             // The drain is over. Latency stays misleadingly low until the drained queues fill again, so wait one more
             // round trip before raising the limit.
-            (_drainsSinceUs, _refilledUs) = (NotDraining, nowUs + latencyUs);
+            _drainsSinceUs = NotDraining;
+            _refilledUs = nowUs + latencyUs;
         }
 
         // Allow twice the base latency: even under light load, a request may first have to wait for a log sync or
@@ -99,11 +101,9 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
             _drainsSinceUs = nowUs;
         }
 
-        (_periodStartUs, _periodStartApplyUs, _periodMinUs, _wasHigh) = (
-            nowUs,
-            applyUs,
-            long.MaxValue,
-            _seats > 2 * minSeats
-        );
+        _periodStartUs = nowUs;
+        _periodStartApplyUs = applyUs;
+        _periodMinUs = long.MaxValue;
+        _wasHigh = _seats > 2 * minSeats;
     }
 }

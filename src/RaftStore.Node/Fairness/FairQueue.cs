@@ -123,12 +123,13 @@ internal sealed class FairQueue
         ulong hand = SplitMix64.Mix(unchecked((ulong)connection));
         for (int i = 0; i < HandSize; i++, hand >>= QueueBits)
         {
-            FlowQueue queue = CollectionsMarshal.GetValueRefOrAddDefault(
-                _queues,
-                (int)(hand % (1 << QueueBits)),
-                out _
-            ) ??= new FlowQueue();
-            shortest = shortest is null || queue.Cost < shortest.Cost ? queue : shortest;
+            int number = (int)(hand % (1 << QueueBits));
+            ref FlowQueue? queue = ref CollectionsMarshal.GetValueRefOrAddDefault(_queues, number, out _);
+            queue ??= new FlowQueue();
+            if (shortest is null || queue.Cost < shortest.Cost)
+            {
+                shortest = queue;
+            }
         }
 
         return shortest!;

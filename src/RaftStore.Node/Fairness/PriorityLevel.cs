@@ -270,7 +270,8 @@ public sealed class PriorityLevel : IDisposable
 
     private void Reject(QueuedRequest request, QueueRejection reason, long backlogUs, long nowUs)
     {
-        (request.Rejection, request.BacklogMs) = (reason, backlogUs / 1000);
+        request.Rejection = reason;
+        request.BacklogMs = backlogUs / 1000;
         _totals.Rejected++;
         _totals.WaitedUs += nowUs - request.ArrivedUs;
         Resume(request);

@@ -141,8 +141,13 @@ public readonly struct ConcurrencyPermit
 {
     private readonly PriorityLevel? _level;
 
-    internal ConcurrencyPermit(PriorityLevel level, long count, long grantedUs, FairQueue.FlowQueue? queue) =>
-        (_level, Count, GrantedUs, Queue) = (level, count, grantedUs, queue);
+    internal ConcurrencyPermit(PriorityLevel level, long count, long grantedUs, FairQueue.FlowQueue? queue)
+    {
+        _level = level;
+        Count = count;
+        GrantedUs = grantedUs;
+        Queue = queue;
+    }
 
     internal long Count { get; }
 

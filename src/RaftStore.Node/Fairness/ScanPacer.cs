@@ -48,17 +48,30 @@ internal sealed class ScanPacer
     public bool IsPacing => _factor > 0;
 
     /// <summary>Lengthens the pauses, because a request was slow.</summary>
-    public void SlowDown(long nowUs) => (_factor, _raisedUs) = (Math.Min(MaxFactor, FactorAt(nowUs) + 1), nowUs);
+    public void SlowDown(long nowUs)
+    {
+        _factor = Math.Min(MaxFactor, FactorAt(nowUs) + 1);
+        _raisedUs = nowUs;
+    }
 
     /// <summary>
     /// Returns how long to pause after a long read's time slice before another read may use the seat; usually zero.
     /// </summary>
     public TimeSpan PauseAfter(long ranUs, long nowUs)
     {
-        _factor = FactorAt(nowUs) < MinFactor ? 0 : _factor;
+        if (FactorAt(nowUs) < MinFactor)
+        {
+            _factor = 0;
+        }
+
         _owedUs += (long)(ranUs * FactorAt(nowUs));
-        long pauseUs = _owedUs < MinPauseUs ? 0 : Math.Min(_owedUs, MaxPauseUs);
-        _owedUs = pauseUs == 0 ? _owedUs : 0;
+        if (_owedUs < MinPauseUs)
+        {
+            return TimeSpan.Zero;
+        }
+
+        long pauseUs = Math.Min(_owedUs, MaxPauseUs);
+        _owedUs = 0;
         return TimeSpan.FromMicroseconds(pauseUs);
     }
 

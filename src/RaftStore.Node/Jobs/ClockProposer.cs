@@ -41,17 +41,19 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
         // If the thread stalls between reading the two clocks, the offset is too low. A second reading tells that from
         // a step.
         long offsetMs = readOffsetMs();
-        offsetMs = IsProposed(offsetMs) ? offsetMs : Math.Max(offsetMs, readOffsetMs());
+        if (!IsProposed(offsetMs))
+        {
+            offsetMs = Math.Max(offsetMs, readOffsetMs());
+        }
+
         if (IsProposed(offsetMs))
         {
             return;
         }
 
         long? idleMs = isNewLeader ? _idleUntilMs - Math.Min(_idleFromMs, _idleUntilMs) : null;
-        ReadOnlyMemory<byte> command = new SetClockCommand(
-            Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs),
-            idleMs
-        ).Encode();
+        long timeMs = Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs);
+        ReadOnlyMemory<byte> command = new SetClockCommand(timeMs, idleMs).Encode();
         if (
             log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
             && context.Core.Propose([command]).Status == ProposeStatus.Appended

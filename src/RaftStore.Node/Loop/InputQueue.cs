@@ -159,7 +159,9 @@ internal sealed class InputQueue(NodeOptions options)
         lock (_gate)
         {
             MoveReads();
-            (_taken, _filling) = (_filling, _taken);
+            object[] spare = _taken;
+            _taken = _filling;
+            _filling = spare;
             _takenCount = _filled;
             _filled = 0;
             _frameBytes = 0;

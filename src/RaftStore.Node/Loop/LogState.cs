@@ -223,6 +223,9 @@ internal sealed class LogState
     {
         _reservedBytes = bytes;
         IsPreallocating = makesSpace;
-        _shortfallBytes = HasSpace ? 0 : _shortfallBytes;
+        if (HasSpace)
+        {
+            _shortfallBytes = 0;
+        }
     }
 }

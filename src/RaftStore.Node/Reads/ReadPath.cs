@@ -126,7 +126,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
 
         ReadId id = new((long)context.Ids.Next());
-        (_pending, _waiting) = (_waiting, _pending);
+        SwapLists();
         _pendingId = id;
         _asked = (core.Leader, core.Term);
         context.Counters.ReadRounds++;
@@ -180,7 +180,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
 
         // Requeue the reads of the failed ReadIndex ahead of the reads that arrived later.
         MoveAll(_waiting, _pending);
-        (_pending, _waiting) = (_waiting, _pending);
+        SwapLists();
     }
 
     public override void Applied()
@@ -225,6 +225,13 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
 
         _confirmed.Clear();
+    }
+
+    private void SwapLists()
+    {
+        WaiterList<ReadWaiter> pending = _pending;
+        _pending = _waiting;
+        _waiting = pending;
     }
 
     private static void MoveAll(WaiterList<ReadWaiter> from, WaiterList<ReadWaiter> to)

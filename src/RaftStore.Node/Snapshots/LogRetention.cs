@@ -40,7 +40,12 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// </summary>
     public void Purge(long coveredIndex)
     {
-        _snapshots = coveredIndex > _snapshots.Newest ? (_snapshots.Newest, coveredIndex) : _snapshots;
+        if (coveredIndex > _snapshots.Newest)
+        {
+            _snapshots.Previous = _snapshots.Newest;
+            _snapshots.Newest = coveredIndex;
+        }
+
         log.Purge(coveredIndex, NeededAfter());
     }
 

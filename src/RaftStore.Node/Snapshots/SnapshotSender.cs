@@ -131,8 +131,12 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
         {
             _heldOffset = _ackedOffset;
             _nextOffset = Math.Max(_nextOffset, _heldOffset);
-            _lastProgressMs = _heldOffset > _maxHeldOffset ? nowMs : _lastProgressMs;
-            _maxHeldOffset = Math.Max(_maxHeldOffset, _heldOffset);
+            if (_heldOffset > _maxHeldOffset)
+            {
+                _maxHeldOffset = _heldOffset;
+                _lastProgressMs = nowMs;
+            }
+
             _probeDelayMs = ProbeMs;
             _probeAtMs = nowMs + ProbeMs;
             _isResent = false;

@@ -37,7 +37,8 @@ public sealed class ActiveClientCounter
     internal int Take()
     {
         Interlocked.Increment(ref _period);
-        (int peak, _peakWaiting) = (_peakWaiting, 0);
+        int peak = _peakWaiting;
+        _peakWaiting = 0;
         return Math.Max(Interlocked.Exchange(ref _count, 0), peak);
     }
 }

@@ -34,10 +34,11 @@ public sealed class WatchQuery(KeyRange keys)
     public static int Compare(WatchQuery left, WatchQuery right)
     {
         int order = left.Keys.Start.Span.SequenceCompareTo(right.Keys.Start.Span);
-        order =
-            order != 0
-                ? order
-                : left.Keys.End.GetValueOrDefault().Span.SequenceCompareTo(right.Keys.End.GetValueOrDefault().Span);
+        if (order == 0)
+        {
+            order = left.Keys.End.GetValueOrDefault().Span.SequenceCompareTo(right.Keys.End.GetValueOrDefault().Span);
+        }
+
         return order != 0 ? order : left.Flags.CompareTo(right.Flags);
     }
 

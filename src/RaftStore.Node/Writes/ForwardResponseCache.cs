@@ -59,16 +59,20 @@ internal sealed class ForwardResponseCache
     public ForwardedResult? Find(ulong id)
     {
         CachedResponse held = _responses[id % MaxResponses];
-        if (held.Id == id)
+        if (held.Id != id)
         {
-            return held.Outcome != ForwardOutcome.Applied ? new ForwardedResult(id, held.Outcome, default)
-                : KvResult.TryRead(held.Buffer.AsSpan(0, held.Length), out KvResult result)
-                    ? new ForwardedResult(id, held.Outcome, result)
-                : Unknown(id);
+            // If a later write's response has overwritten the requested response, report the outcome as unknown.
+            return IsLater(held.Id, id) ? Unknown(id) : null;
         }
 
-        // If a later write's response has overwritten the requested response, report the outcome as unknown.
-        return IsLater(held.Id, id) ? Unknown(id) : null;
+        if (held.Outcome != ForwardOutcome.Applied)
+        {
+            return new ForwardedResult(id, held.Outcome, default);
+        }
+
+        return KvResult.TryRead(held.Buffer.AsSpan(0, held.Length), out KvResult result)
+            ? new ForwardedResult(id, held.Outcome, result)
+            : Unknown(id);
     }
 
     private static bool IsLater(ulong id, ulong than) => id >> 32 == than >> 32 && id > than;

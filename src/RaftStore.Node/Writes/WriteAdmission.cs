@@ -65,9 +65,12 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
                 && !log.HasSpace
                 && context.Core.HasCapacityOnMajority
                 && !context.Core.Configuration.IsSoleVoter(context.Self);
-            return !transfersLeadership ? RefusalReason.DiskFull
-                : write.IsLocal ? RefusalReason.NoLeader
-                : RefusalReason.Overloaded;
+            if (!transfersLeadership)
+            {
+                return RefusalReason.DiskFull;
+            }
+
+            return write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;
         }
 
         if (!fits)

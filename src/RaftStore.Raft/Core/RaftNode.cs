@@ -125,7 +125,11 @@ public sealed partial class RaftNode
 
         if (message.Term > Term)
         {
-            _state.Incumbent = message is VoteRequest { IsTransfer: true } ? NodeId.None : _state.Incumbent;
+            if (message is VoteRequest { IsTransfer: true })
+            {
+                _state.Incumbent = NodeId.None;
+            }
+
             EnterTerm(message.Term);
         }
 

@@ -42,10 +42,12 @@ public static class Crc32C
         for (; Sse42.X64.IsSupported && data.Length >= 3 * StripeBytes; data = data[(3 * StripeBytes)..])
         {
             ReadOnlySpan<ulong> words = MemoryMarshal.Cast<byte, ulong>(data);
-            ReadOnlySpan<ulong> first = words[..StripeWords],
-                second = words.Slice(StripeWords, StripeWords),
-                third = words.Slice(2 * StripeWords, StripeWords);
-            (ulong ofFirst, ulong ofSecond, ulong ofThird) = (state, 0, 0);
+            ReadOnlySpan<ulong> first = words[..StripeWords];
+            ReadOnlySpan<ulong> second = words.Slice(StripeWords, StripeWords);
+            ReadOnlySpan<ulong> third = words.Slice(2 * StripeWords, StripeWords);
+            ulong ofFirst = state;
+            ulong ofSecond = 0;
+            ulong ofThird = 0;
             for (int i = 0; i < StripeWords; i++)
             {
                 ofFirst = Sse42.X64.Crc32(ofFirst, first[i]);

@@ -66,7 +66,11 @@ internal sealed class LogFetchWindow(RaftOptions options)
         _pending = null;
         if (fetched.Before is EntryId before)
         {
-            _entries = _entries?.Last == before ? _entries : new RaftLog(before, clusterTimeMs: 0, catchUpBytes: 0);
+            if (_entries is null || _entries.Last != before)
+            {
+                _entries = new RaftLog(before, clusterTimeMs: 0, catchUpBytes: 0);
+            }
+
             foreach (EntryBatch batch in fetched.Batches)
             {
                 _entries.Append(batch);

@@ -241,7 +241,11 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public void HasApplied(EntryId entry, long unacknowledged)
     {
         long index = entry.Index;
-        Frontier = Frontier.Index < index ? entry : Frontier;
+        if (Frontier.Index < index)
+        {
+            Frontier = entry;
+        }
+
         long bytes = Math.Min(unacknowledged, options.MaxInflightBytes - (_probe?.Bytes ?? 0));
         if (bytes > 0)
         {
@@ -335,7 +339,11 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     }
 
     /// <summary>Resets the response timeout to its minimum, because the connection is new.</summary>
-    public void Reconnected() => (_responseTimeoutMs, _hasReconnectedInStall) = (MinResponseTimeoutMs(options), true);
+    public void Reconnected()
+    {
+        _responseTimeoutMs = MinResponseTimeoutMs(options);
+        _hasReconnectedInStall = true;
+    }
 
     private static long MinResponseTimeoutMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
 

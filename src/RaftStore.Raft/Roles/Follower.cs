@@ -300,10 +300,8 @@ internal sealed class Follower(CoreState state) : Role(state)
             }
         }
 
-        (long termBefore, long clusterTimeBefore) =
-            position == 0
-                ? (log.Base.Term, log.BaseClusterTimeMs)
-                : (log[position - 1].Term, log[position - 1].ClusterTimeMs);
+        long termBefore = position == 0 ? log.Base.Term : log[position - 1].Term;
+        long clusterTimeBefore = position == 0 ? log.BaseClusterTimeMs : log[position - 1].ClusterTimeMs;
         if (batch.Term < termBefore || batch.ClusterTimeMs < clusterTimeBefore)
         {
             return false;
@@ -337,7 +335,11 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(heartbeat.CommitAtEcho);
         if (heartbeat.ReadRound == 0)
         {
-            _stalledCommit = heartbeat.IsCommitStalled ? heartbeat.CommitAtEcho : _stalledCommit;
+            if (heartbeat.IsCommitStalled)
+            {
+                _stalledCommit = heartbeat.CommitAtEcho;
+            }
+
             return;
         }
 

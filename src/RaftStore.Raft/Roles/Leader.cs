@@ -268,7 +268,10 @@ internal sealed class Leader : Role
             );
             State.Append(batch);
             commands = commands[batch.Count..];
-            origins = origins.IsEmpty ? origins : origins[batch.Count..];
+            if (!origins.IsEmpty)
+            {
+                origins = origins[batch.Count..];
+            }
         }
 
         return new ProposeResult(ProposeStatus.Appended, firstIndex, State.Term);

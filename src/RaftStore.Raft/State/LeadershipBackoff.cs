@@ -59,7 +59,11 @@ internal sealed class LeadershipBackoff(CoreState state)
     public long SlowDelayMs { get; private set; } = MinSlowDelayMs;
 
     /// <summary>Records that this node has led for a while without being slow.</summary>
-    public void LedWell() => (SlowDelayMs, _hasLedWell) = (MinSlowDelayMs, true);
+    public void LedWell()
+    {
+        SlowDelayMs = MinSlowDelayMs;
+        _hasLedWell = true;
+    }
 
     /// <summary>Records that this node stopped leading.</summary>
     public void SteppedDown(StepDownReason reason)
@@ -71,7 +75,11 @@ internal sealed class LeadershipBackoff(CoreState state)
 
         _hasLedWell = false;
         _hasStalled = reason == StepDownReason.Stalled;
-        _lossDelayMs = state.NowMs < _forgetAtMs ? _lossDelayMs : 0;
+        if (state.NowMs >= _forgetAtMs)
+        {
+            _lossDelayMs = 0;
+        }
+
         _forgetAtMs = state.NowMs + MemoryMs;
         if (reason is StepDownReason.Transfer or StepDownReason.Priority)
         {
@@ -79,6 +87,7 @@ internal sealed class LeadershipBackoff(CoreState state)
             return;
         }
 
-        _returnDelayMs = _lossDelayMs = Math.Clamp(2 * _lossDelayMs, MinReturnDelayMs, MaxDelayMs);
+        _lossDelayMs = Math.Clamp(2 * _lossDelayMs, MinReturnDelayMs, MaxDelayMs);
+        _returnDelayMs = _lossDelayMs;
     }
 }

@@ -191,16 +191,12 @@ internal sealed class RoundTripMonitor(CoreState state)
         {
             // The voters, their zones or their priorities changed, so the old round trips may no longer apply. Reset
             // the baselines.
-            _peers = state.IsVoter
-                ?
-                [
-                    .. _configuration
-                        .AllVoterIds.Where(id => id != state.Id)
-                        .Select(id => new PeerRoundTripState(id, state)),
-                ]
-                : [];
+            IEnumerable<NodeId> others = state.IsVoter ? _configuration.AllVoterIds.Where(id => id != state.Id) : [];
+            _peers = [.. others.Select(id => new PeerRoundTripState(id, state))];
             _samples.Clear();
-            (AtLeastMs, AtMostMs, BaselineMs) = (-1, -1, -1);
+            AtLeastMs = -1;
+            AtMostMs = -1;
+            BaselineMs = -1;
         }
     }
 
@@ -243,10 +239,13 @@ internal sealed class RoundTripMonitor(CoreState state)
             _samples.Dequeue();
         }
 
-        (AtLeastMs, AtMostMs, ReachedVoters) = (-1, -1, 0);
+        AtLeastMs = -1;
+        AtMostMs = -1;
+        ReachedVoters = 0;
         foreach ((_, long atLeastMs, long atMostMs) in _samples)
         {
-            (AtLeastMs, AtMostMs) = (Lower(AtLeastMs, atLeastMs), Lower(AtMostMs, atMostMs));
+            AtLeastMs = Lower(AtLeastMs, atLeastMs);
+            AtMostMs = Lower(AtMostMs, atMostMs);
         }
 
         BaselineMs = Lower(BaselineMs, AtMostMs);

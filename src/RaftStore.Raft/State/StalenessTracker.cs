@@ -34,7 +34,8 @@ internal sealed class StalenessTracker(long startMs)
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
             // The new staleness bound replaces all pending bounds, because its commit index is no higher than theirs.
-            (_next, _newest) = (bound, null);
+            _next = bound;
+            _newest = null;
         }
         else
         {

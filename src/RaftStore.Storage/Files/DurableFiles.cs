@@ -22,10 +22,12 @@ internal static class DurableFiles
     internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);
-        string holder =
-            parent is null ? "/"
-            : parent.Length == 0 ? "."
-            : parent;
+        string holder = parent switch
+        {
+            null => "/",
+            "" => ".",
+            _ => parent,
+        };
         if (parent is { Length: > 0 } && !files.DirectoryExists(parent))
         {
             CreateDirectory(files, parent);

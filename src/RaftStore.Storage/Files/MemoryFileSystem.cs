@@ -90,7 +90,8 @@ public sealed class MemoryFileSystem : IFileSystem
     /// <inheritdoc/>
     public void Rename(string from, string to)
     {
-        (string source, string target) = (KeyOf(from), KeyOf(to));
+        string source = KeyOf(from);
+        string target = KeyOf(to);
         lock (_gate)
         {
             Require(_entries.ContainsKey(source) && DirectoryExists(ParentOf(target)), "rename", from, Errno.NoEntry);

@@ -111,12 +111,7 @@ internal sealed class LogMetadata
     /// <summary>Records that a snapshot covers the entries up to <paramref name="index"/>.</summary>
     internal void Cover(long index)
     {
-        int mark = _marks.FindLastIndex(entry => entry.LastIndex <= index);
-        long totalBytes =
-            index >= Last.Index ? _totalBytes
-            : mark >= 0 ? _marks[mark].TotalBytes
-            : 0;
-        _coveredTotalBytes = Math.Max(_coveredTotalBytes, totalBytes);
+        _coveredTotalBytes = Math.Max(_coveredTotalBytes, TotalBytesUpTo(index));
         CoveredIndex = Math.Max(CoveredIndex, index);
     }
 
@@ -174,5 +169,17 @@ internal sealed class LogMetadata
             $"index {index} is outside the log, which runs from {Base} to {Last}"
         );
         return index == Base.Index ? Base : new EntryId(index, _terms.FindLast(run => run.FirstIndex <= index).Term);
+    }
+
+    /// <summary>The bytes appended up to an index, rounded down to a mark unless the index is the log's end.</summary>
+    private long TotalBytesUpTo(long index)
+    {
+        if (index >= Last.Index)
+        {
+            return _totalBytes;
+        }
+
+        int mark = _marks.FindLastIndex(entry => entry.LastIndex <= index);
+        return mark >= 0 ? _marks[mark].TotalBytes : 0;
     }
 }

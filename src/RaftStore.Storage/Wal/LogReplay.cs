@@ -66,10 +66,8 @@ internal sealed class LogReplay
         // A truncation must end at a batch boundary. Skip the boundary check if the log is truncated to an entry that
         // was already purged.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
-        EntryId kept =
-            keep > 0 ? _entries[keep - 1].Last
-            : Delivered.Index > Extent.Base.Index ? Delivered
-            : Extent.Base;
+        EntryId beforeEntries = Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
+        EntryId kept = keep > 0 ? _entries[keep - 1].Last : beforeEntries;
         if (last.Index >= Extent.Base.Index && kept != last)
         {
             return $"a record truncates the log after entry {last}, inside a batch (the one before ends in {kept})";

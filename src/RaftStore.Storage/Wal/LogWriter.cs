@@ -352,7 +352,9 @@ public sealed class LogWriter
     {
         if (_queuedBytes <= MaxSyncBytes)
         {
-            (_queue, _taken) = (_taken, _queue);
+            List<PersistRequest> spare = _taken;
+            _taken = _queue;
+            _queue = spare;
             _queuedBytes = 0;
             return;
         }

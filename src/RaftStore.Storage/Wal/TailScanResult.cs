@@ -46,11 +46,15 @@ internal readonly record struct TailScanResult(LogPosition ProvenDurable, long T
                     && RecordHeader.TryDecode(candidate, out RecordHeader header, out _)
                 )
                 {
-                    proven = header.ProvenDurable > proven ? header.ProvenDurable : proven;
-                    tornEnd =
-                        header.Epoch == epoch
-                            ? Math.Max(tornEnd, offset + position + RecordHeader.RecordBytes(header.BodyBytes))
-                            : tornEnd;
+                    if (header.ProvenDurable > proven)
+                    {
+                        proven = header.ProvenDurable;
+                    }
+
+                    if (header.Epoch == epoch)
+                    {
+                        tornEnd = Math.Max(tornEnd, offset + position + RecordHeader.RecordBytes(header.BodyBytes));
+                    }
                 }
             }
 
