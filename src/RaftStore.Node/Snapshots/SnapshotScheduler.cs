@@ -7,6 +7,10 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>
 /// Decides when this node takes a snapshot of its state, and tracks the newest durable snapshot. Event loop only.
 /// </summary>
+/// <remarks>
+/// <see cref="IsDue"/> makes the decision. <see cref="SnapshotDiskBudget"/> keeps disk space free for the snapshot, and
+/// <see cref="ReplayCostTracker"/> tells when a restart would be too slow without one.
+/// </remarks>
 internal sealed class SnapshotScheduler(
     LoopContext context,
     Applier applier,
@@ -29,48 +33,27 @@ internal sealed class SnapshotScheduler(
     /// </summary>
     private const long SettleMs = 2_000;
 
-    /// <summary>
-    /// How long to keep disk space reserved for an incoming snapshot that did not fit. The reservation lasts long
-    /// enough for the leader to retry the transfer.
-    /// </summary>
-    private const long IncomingReserveMs = 5_000;
-
-    /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
+    /// <summary>How often the event loop checks the disk space and the write rate.</summary>
     private const long CheckIntervalMs = 50;
-
-    /// <summary>
-    /// During a burst of writes, such as an import, the replay cost that triggers a snapshot is multiplied by this
-    /// factor. A snapshot taken during a burst would slow down the writes and soon be out of date.
-    /// </summary>
-    private const int BurstFactor = 4;
-
-    /// <summary>
-    /// Writes count as a burst if, at their current rate, they would trigger a snapshot within this many milliseconds.
-    /// </summary>
-    private const long BurstWindowMs = 20_000;
-
-    /// <summary>
-    /// A burst ends once the write rate has been below the burst threshold for this many milliseconds.
-    /// </summary>
-    private const long BurstPauseMs = 1_000;
 
     /// <summary>Snapshots that take less time than this are not staggered.</summary>
     private const long MinStaggerMs = 100;
 
+    private readonly SnapshotDiskBudget _disk = new(context, log, latest?.Metadata.LengthBytes ?? 0);
+    private readonly ReplayCostTracker _replayCost = new(context, CheckIntervalMs);
     private SaveSnapshotJob? _saving;
-    private long _triedBytes = long.MaxValue;
-    private long _savedSteps;
-    private long _checkedSteps;
-    private long _burstEndMs = long.MinValue;
     private long _nextCheckMs;
-    private (long Bytes, long UntilMs) _incoming;
-    private long _latestBytes = latest?.Metadata.LengthBytes ?? 0;
-
-    // The size of the state in the newest snapshot; null if that snapshot was loaded or received.
-    private long? _savedStateBytes;
     private long _notBeforeMs = long.MinValue;
     private long? _dueSinceMs;
     private bool _isLatestDamaged;
+
+    // The size of the state when the last snapshot was started, whether or not that snapshot succeeded.
+    private long _triedBytes = long.MaxValue;
+
+    // The size of the state in the newest snapshot; null if that snapshot was loaded or received.
+    private long? _savedStateBytes;
+
+    // A snapshot up to this index replaces all files with an old encryption key; null if there are no such files.
     private long? _lastIndexOfOldKeys = lastIndexOfOldKeys;
 
     /// <summary>The last entry in the newest durable snapshot; 0 if there is none.</summary>
@@ -79,28 +62,18 @@ internal sealed class SnapshotScheduler(
     /// <summary>
     /// True if the newest snapshot has the applied state, or if <see cref="Provide"/> may take a new snapshot now.
     /// </summary>
-    public bool CanProvideCurrent => applier.Last.Index <= LatestIndex || context.NowMs >= _notBeforeMs;
+    public bool CanProvideCurrent => !HasNewEntries || !IsBackingOff;
+
+    public override long DueMs => _dueSinceMs is null && _saving is null ? Never : NextTick;
+
+    private bool HasNewEntries => applier.Last.Index > LatestIndex;
+
+    private bool IsSlowToReplay => applier.Store is { } store && _replayCost.IsSlowToReplay(store);
 
     /// <summary>
-    /// True if a snapshot is due: the log is long or slow to replay, the newest snapshot or the log is damaged, or the
-    /// disk is nearly full. On a full disk, taking a snapshot after deletions frees the space of the log and the old
-    /// snapshot.
-    /// </summary>
-    private bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay) && applier.Last.Index > LatestIndex && CanSave;
-
-    private bool CanSave => _saving is null && (context.NowMs >= _notBeforeMs || HasShrunk);
-
-    /// <summary>
-    /// True if a snapshot would now cover all files with an old key. It may have the same last entry as the newest
-    /// snapshot. A leader may have truncated the log since the start, so having applied the whole log is enough.
-    /// </summary>
-    private bool CanReplaceOldKeys =>
-        _lastIndexOfOldKeys is { } index
-        && applier.Last.Index >= Math.Min(index, context.Core.LastEntry.Index)
-        && applier.Last.Index >= Math.Max(1, LatestIndex);
-
-    /// <summary>
-    /// True if a due snapshot must start at once, instead of being staggered with the other members' snapshots.
+    /// True if a snapshot must start at once, without staggering: the newest snapshot or the log is damaged, the disk
+    /// is nearly full, or the log is far too long. On a full disk, taking a snapshot after deletions frees the space of
+    /// the log and the old snapshot.
     /// </summary>
     private bool IsUrgent =>
         _isLatestDamaged
@@ -109,41 +82,8 @@ internal sealed class SnapshotScheduler(
         || log.IsDueForTightDisk
         || IsLogLong(2);
 
-    /// <summary>
-    /// How long this node delays a snapshot that is due but not urgent. All members have the same log, so their
-    /// snapshots become due at the same moment. The voters write their snapshots one after another, in id order, so
-    /// that the voters that are not writing a snapshot can still commit quickly.
-    /// </summary>
-    private long StaggerMs =>
-        applier.Store?.SnapshotBytes * 1000 / context.Options.SnapshotBytesPerSecond
-            is >= MinStaggerMs
-                and long durationMs
-            ? durationMs * Math.Max(0, context.Core.AppliedConfiguration.AllVoterIds.IndexOf(context.Self))
-            : 0;
-
-    /// <summary>
-    /// The approximate size of the newest snapshot with its values decompressed. The work of writing a snapshot depends
-    /// on this size.
-    /// </summary>
-    private long LatestStateBytes =>
-        Math.Max(_latestBytes, _savedStateBytes ?? applier.Store?.InitialSnapshotBytes ?? 0);
-
-    private bool IsSlowToReplay =>
-        applier.Store is { } store
-        && store.Steps - _savedSteps
-            > Math.Max(context.Options.SnapshotSteps, store.VersionCount / 2)
-                * (context.NowMs < _burstEndMs ? BurstFactor : 1);
-
-    /// <summary>
-    /// True if a new snapshot would be less than half the size of the latest snapshot. A smaller snapshot may fit on a
-    /// follower that is short of disk space.
-    /// </summary>
-    private bool IsMuchSmallerNow =>
-        applier.Store is { } store
-        && store.SnapshotBytes < LatestStateBytes / 2
-        && applier.Last.Index > LatestIndex
-        && KnowsMembers
-        && context.NowMs >= _notBeforeMs;
+    /// <summary>True during the pause after a snapshot that failed, or that was taken on a nearly full disk.</summary>
+    private bool IsBackingOff => context.NowMs < _notBeforeMs;
 
     /// <summary>
     /// True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.
@@ -151,21 +91,26 @@ internal sealed class SnapshotScheduler(
     private bool HasShrunk => applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
     /// <summary>
-    /// True if this node knows the members as of its applied state. A newly joined node does not know them until it has
-    /// applied a configuration entry. At first, a new node has only the member list that it received on joining. The
-    /// member list from the time of joining is newer than the applied state, so a snapshot must not record it.
+    /// True if this node knows the members as of its applied state. Until a new node has applied a configuration entry,
+    /// it has only the member list that it received on joining. That list is newer than the applied state, so a
+    /// snapshot must not record it.
     /// </summary>
     private bool KnowsMembers =>
         !initialMembers.IsLearner(context.Self) || !ReferenceEquals(context.Core.AppliedConfiguration, initialMembers);
 
-    public override long DueMs => _dueSinceMs is null && _saving is null ? Never : NextTick;
+    /// <summary>
+    /// The approximate size of the newest snapshot with its values decompressed. The work of writing a snapshot depends
+    /// on this size.
+    /// </summary>
+    private long LatestStateBytes =>
+        Math.Max(_disk.LatestBytes, _savedStateBytes ?? applier.Store?.InitialSnapshotBytes ?? 0);
 
     public override void Register(InputRouter inputs)
     {
         inputs.Add<StateCaptureInput>(capture => context.Respond(capture.Completion, Capture(ReaderKind.Client)));
         inputs.Add<SnapshotSavedEvent>(Handle);
         inputs.Add<SnapshotSaveFailedEvent>(Handle);
-        inputs.Add<SnapshotNoSpaceEvent>(needs => _incoming = (needs.NeededBytes, context.NowMs + IncomingReserveMs));
+        inputs.Add<SnapshotNoSpaceEvent>(needs => _disk.ReserveForIncoming(needs.NeededBytes));
         inputs.Add<DamagedSnapshot>(Handle);
         inputs.Add<DamagedLog>(Handle);
     }
@@ -174,48 +119,32 @@ internal sealed class SnapshotScheduler(
     {
         retention.ReleaseWhenDue(LatestIndex);
         _saving?.Space.IsUrgent = applier.IsMemoryShort && applier.Store!.HasGarbage;
+        if (applier.Store is not { } store)
+        {
+            // A snapshot is being loaded, and the loaded store will count its steps from 0.
+            _replayCost.CountFrom(0);
+            return;
+        }
 
-        // While a snapshot is being loaded there is no store. Reset the saved step count, because the loaded store will
-        // count its steps from 0.
-        _savedSteps = applier.Store is null ? 0 : _savedSteps;
-        if (context.NowMs >= _nextCheckMs && applier.Store is { } store)
+        if (context.NowMs >= _nextCheckMs)
         {
             _nextCheckMs = context.NowMs + CheckIntervalMs;
-            bool isBurst =
-                (store.Steps - _checkedSteps) * (BurstWindowMs / CheckIntervalMs) > context.Options.SnapshotSteps;
-            _checkedSteps = store.Steps;
-            if (isBurst)
-            {
-                _burstEndMs = context.NowMs + BurstPauseMs;
-            }
-
-            // Entries that are accepted but not yet applied will add to the size of the state.
-            long stateBytes = store.SnapshotBytes + context.Core.UnappliedBytes;
-            long neededBytes = (_saving?.Space ?? SpaceFor(stateBytes)).NeededBytes(
-                stateBytes,
-                context.Options.LogReserveBytes
-            );
-            log.LeaveFree(context.NowMs < _incoming.UntilMs ? Math.Max(neededBytes, _incoming.Bytes) : neededBytes);
-
-            // The disk must hold the previous snapshot, the next one, and the log between them. If the next one does
-            // not fit, the state is too large in any case. Compacting is useless if even the keys alone have no room.
-            long quotaBytes = (log.UsableBytes + _latestBytes + (_saving?.Space.WrittenBytes ?? 0)) / 3;
-            context.DiskQuotaBytes =
-                log.Shortage is not { FreeBytes: var freeBytes } ? Math.Max(1, quotaBytes)
-                : freeBytes <= store.Current.LiveBytes ? 0
-                : Math.Max(1, Math.Min(quotaBytes, store.SnapshotBytes - 1));
+            _replayCost.Sample(store);
+            _disk.Update(store, _saving?.Space);
         }
     }
 
-    /// <summary>
-    /// Takes a snapshot if one is due. A corrupt state is never saved, because saving it would let the node purge the
-    /// log entries that hold the correct data.
-    /// </summary>
+    /// <summary>Takes a snapshot if one is due, and if it is urgent or this node's turn has come.</summary>
     public override void EndIteration()
     {
-        bool isWanted = IsDue || (CanReplaceOldKeys && CanSave);
-        _dueSinceMs = context.Divergence is null && isWanted && KnowsMembers ? _dueSinceMs ?? context.NowMs : null;
-        if (_dueSinceMs is { } sinceMs && (IsUrgent || context.NowMs - sinceMs >= StaggerMs))
+        if (!IsDue())
+        {
+            _dueSinceMs = null;
+            return;
+        }
+
+        _dueSinceMs ??= context.NowMs;
+        if (IsUrgent || context.NowMs - _dueSinceMs >= StaggerMs())
         {
             Save();
         }
@@ -232,7 +161,7 @@ internal sealed class SnapshotScheduler(
     /// </returns>
     public long? Provide(long minIndex)
     {
-        if (LatestIndex >= minIndex && !IsMuchSmallerNow)
+        if (LatestIndex >= minIndex && !ShouldReplaceWithSmaller())
         {
             return LatestIndex;
         }
@@ -256,10 +185,81 @@ internal sealed class SnapshotScheduler(
         if (metadata.LastIncluded.Index > LatestIndex)
         {
             LatestIndex = metadata.LastIncluded.Index;
-            _latestBytes = metadata.LengthBytes;
+            _disk.LatestBytes = metadata.LengthBytes;
             _savedStateBytes = null;
             _isLatestDamaged = false;
         }
+    }
+
+    /// <summary>
+    /// Decides whether this node should take a snapshot. <see cref="EndIteration"/> may still stagger it.
+    /// </summary>
+    private bool IsDue()
+    {
+        bool hasReason = (IsUrgent || IsLogLong(1) || IsSlowToReplay) && HasNewEntries;
+        if (!hasReason && !CanReplaceOldKeys())
+        {
+            return false;
+        }
+
+        bool mustWait = _saving is not null || (IsBackingOff && !HasShrunk);
+        if (mustWait)
+        {
+            return false;
+        }
+
+        // A corrupt state is never saved, because saving it would let the node purge the log entries that hold the
+        // correct data.
+        return context.Divergence is null && KnowsMembers;
+    }
+
+    /// <summary>
+    /// True if a snapshot would now cover all files with an old encryption key. It may have the same last entry as the
+    /// newest snapshot.
+    /// </summary>
+    private bool CanReplaceOldKeys()
+    {
+        if (_lastIndexOfOldKeys is not { } index)
+        {
+            return false;
+        }
+
+        // A leader may have truncated the log since the start, so having applied the whole log is enough.
+        long appliedIndex = applier.Last.Index;
+        return appliedIndex >= Math.Min(index, context.Core.LastEntry.Index)
+            && appliedIndex >= Math.Max(1, LatestIndex);
+    }
+
+    /// <summary>
+    /// How long this node delays a snapshot that is due but not urgent. All members have the same log, so their
+    /// snapshots become due at the same moment. The voters write their snapshots one after another, in id order, so
+    /// that the voters that are not writing a snapshot can still commit quickly.
+    /// </summary>
+    private long StaggerMs()
+    {
+        if (applier.Store is not { } store)
+        {
+            return 0;
+        }
+
+        long durationMs = store.SnapshotBytes * 1000 / context.Options.SnapshotBytesPerSecond;
+        if (durationMs < MinStaggerMs)
+        {
+            return 0;
+        }
+
+        int votersAhead = Math.Max(0, context.Core.AppliedConfiguration.AllVoterIds.IndexOf(context.Self));
+        return durationMs * votersAhead;
+    }
+
+    /// <summary>
+    /// True if a new snapshot can be taken, and would be less than half the size of the newest one. A smaller snapshot
+    /// may fit on a follower that is short of disk space.
+    /// </summary>
+    private bool ShouldReplaceWithSmaller()
+    {
+        bool isMuchSmaller = applier.Store is { } store && store.SnapshotBytes < LatestStateBytes / 2;
+        return isMuchSmaller && HasNewEntries && KnowsMembers && !IsBackingOff;
     }
 
     private void Handle(SnapshotSavedEvent saved)
@@ -321,19 +321,21 @@ internal sealed class SnapshotScheduler(
     }
 
     /// <summary>Captures the current state with its metadata. Returns null if the state must not be used.</summary>
-    private CapturedState? Capture(ReaderKind kind) =>
-        context.HasGoodState && applier.Store?.OpenReader(kind) is { } reader
-            ? new(
-                reader,
-                new SnapshotMetadata(
-                    applier.Last,
-                    applier.ClusterTimeMs,
-                    context.Core.AppliedConfiguration,
-                    LengthBytes: 0
-                ),
-                applier.Dropped
-            )
-            : null;
+    private CapturedState? Capture(ReaderKind kind)
+    {
+        if (!context.HasGoodState || applier.Store?.OpenReader(kind) is not { } reader)
+        {
+            return null;
+        }
+
+        SnapshotMetadata metadata = new(
+            applier.Last,
+            applier.ClusterTimeMs,
+            context.Core.AppliedConfiguration,
+            LengthBytes: 0
+        );
+        return new CapturedState(reader, metadata, applier.Dropped);
+    }
 
     private void Save()
     {
@@ -347,24 +349,24 @@ internal sealed class SnapshotScheduler(
             _notBeforeMs = context.NowMs + RetryMs;
         }
 
-        if (CanReplaceOldKeys)
+        if (CanReplaceOldKeys())
         {
             _lastIndexOfOldKeys = applier.Last.Index;
         }
 
         _triedBytes = applier.Store!.SnapshotBytes;
-        _savedSteps = applier.Store.Steps;
-        _saving = new SaveSnapshotJob(captured.Reader, captured.Metadata, SpaceFor(_triedBytes));
+        _replayCost.CountFrom(applier.Store.Steps);
+        _saving = new SaveSnapshotJob(captured.Reader, captured.Metadata, _disk.SpaceFor(_triedBytes));
         worker.Enqueue(_saving);
     }
-
-    /// <summary>Creates the disk space estimator for a snapshot of the given size.</summary>
-    private SnapshotSpaceEstimator SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + log.PurgeableBytes);
 
     // Clear _saving only if it still refers to the given snapshot, because this node may already have started a newer
     // snapshot for a follower.
     private void Ended(SnapshotMetadata metadata)
     {
-        _saving = _saving?.Metadata.LastIncluded == metadata.LastIncluded ? null : _saving;
+        if (_saving?.Metadata.LastIncluded == metadata.LastIncluded)
+        {
+            _saving = null;
+        }
     }
 }
