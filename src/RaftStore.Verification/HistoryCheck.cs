@@ -66,12 +66,8 @@ internal sealed class HistoryCheck
             Check(facts);
         }
 
-        Verdict verdict =
-            _violations.Count > 0 ? Verdict.NotLinearizable
-            : _givenUp.Count > 0 ? Verdict.GaveUp
-            : Verdict.Linearizable;
         return new CheckResult(
-            verdict,
+            Judge(),
             _violations,
             _givenUp,
             _history.Count,
@@ -169,7 +165,7 @@ internal sealed class HistoryCheck
             return;
         }
 
-        LinearizationProblem problem = LinearizationProblem.Of(facts, facts.Events);
+        LinearizationProblem problem = new(facts);
         _pruned += problem.Pruned;
         if (problem.ShowsTheFuture)
         {
@@ -214,6 +210,16 @@ internal sealed class HistoryCheck
                     Sentences = [.. violation.Sentences, OperationFormatter.Capitalised(disagreement) + "."],
                 }
         );
+    }
+
+    private Verdict Judge()
+    {
+        if (_violations.Count > 0)
+        {
+            return Verdict.NotLinearizable;
+        }
+
+        return _givenUp.Count > 0 ? Verdict.GaveUp : Verdict.Linearizable;
     }
 
     private bool IsOver() => _options.Time != Timeout.InfiniteTimeSpan && _clock.Elapsed > _options.Time;

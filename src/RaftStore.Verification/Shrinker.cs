@@ -45,7 +45,14 @@ internal sealed class Shrinker(string key, CheckOptions options)
         while (low < high && !IsTimeUp)
         {
             int middle = low + ((high - low) / 2);
-            (low, high) = IsBad(UpTo(byEnd, byEnd[middle].To), []) ? (low, middle) : (middle + 1, high);
+            if (IsBad(UpTo(byEnd, byEnd[middle].To), []))
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return UpTo(byEnd, byEnd[high].To);
@@ -66,7 +73,14 @@ internal sealed class Shrinker(string key, CheckOptions options)
         while (high - low > 1 && !IsTimeUp)
         {
             int middle = low + ((high - low) / 2);
-            (low, high) = IsBad(byEnd[middle..], byEnd[..middle]) ? (middle, high) : (low, middle);
+            if (IsBad(byEnd[middle..], byEnd[..middle]))
+            {
+                low = middle;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return byEnd[low..];
@@ -85,23 +99,22 @@ internal sealed class Shrinker(string key, CheckOptions options)
     private (KeyEvent[] Kept, bool IsDone) WithoutGroups(KeyEvent[] kept, KeyEvent[] all)
     {
         // Plain reads and writes are easier to understand, so the other operations are removed first.
-        foreach (
-            Func<KeyEvent, bool> isObscure in new Func<KeyEvent, bool>[]
-            {
-                entry => entry.Source.IsRange,
-                entry => entry.IsPast,
-                entry => entry.Source.IsWrite && entry.Effect == KeyWriteEffect.None,
-            }
-        )
+        Func<KeyEvent, bool>[] obscureKinds =
+        [
+            entry => entry.Source.IsRange,
+            entry => entry.IsPast,
+            entry => entry.Source.IsWrite && entry.Effect == KeyWriteEffect.None,
+        ];
+        foreach (Func<KeyEvent, bool> isObscure in obscureKinds)
         {
             KeyEvent[] rest = [.. kept.Where(entry => !isObscure(entry))];
-            kept =
-                rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest))
-                    ? rest
-                    : kept;
+            if (rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest)))
+            {
+                kept = rest;
+            }
         }
 
-        for (int size = Math.Max(1, kept.Length / 2); ; size /= 2)
+        for (int size = Math.Max(1, kept.Length / 2); ; size = Math.Max(1, size / 2))
         {
             bool changed = false;
             for (int from = 0; from < kept.Length; )
@@ -128,8 +141,6 @@ internal sealed class Shrinker(string key, CheckOptions options)
             {
                 return (kept, true);
             }
-
-            size = size == 1 ? 2 : size;
         }
     }
 
@@ -161,7 +172,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
             return true;
         }
 
-        LinearizationProblem problem = LinearizationProblem.Of(facts, facts.Events);
+        LinearizationProblem problem = new(facts);
         if (problem.ShowsTheFuture)
         {
             reason = "a response shows something that had not been sent yet";
@@ -182,7 +193,10 @@ internal sealed class Shrinker(string key, CheckOptions options)
         for (int i = 0; i < kept.Length && isShortest; i++)
         {
             KeyEvent[] blank = [.. kept[..i], kept[i] with { Floor = RevisionLowerBound.None }, .. kept[(i + 1)..]];
-            kept = kept[i].Floor.By is not null && IsBad(blank, Others(all, blank)) ? blank : kept;
+            if (kept[i].Floor.By is not null && IsBad(blank, Others(all, blank)))
+            {
+                kept = blank;
+            }
         }
 
         IsBad(kept, Others(all, kept), out string? reason, out LinearizationSearch? search);

@@ -89,20 +89,21 @@ internal static class KeyEvents
         }
 
         // The response to a range deletion shows only whether any key was deleted, not which keys.
-        return isUnknown ? blank with { Effect = KeyWriteEffect.Delete, IsCertain = false }
-            : operation.Changed
-                ? blank with
-                {
-                    Effect = KeyWriteEffect.Delete,
-                    To = operation.CompletedAt,
-                    Revision = operation.Revision,
-                }
-            : blank with
-            {
-                Requirement = RequiredKeyState.Absent,
-                To = operation.CompletedAt,
-                Revision = operation.Revision,
-            };
+        if (isUnknown)
+        {
+            return blank with { Effect = KeyWriteEffect.Delete, IsCertain = false };
+        }
+
+        KeyEvent completed = blank with { To = operation.CompletedAt, Revision = operation.Revision };
+        if (operation.Changed)
+        {
+            return completed with { Effect = KeyWriteEffect.Delete };
+        }
+
+        return completed with
+        {
+            Requirement = RequiredKeyState.Absent,
+        };
     }
 
     private static KeyEvent Read(KeyEvent blank, Operation operation, string? value, long modRevision)
@@ -159,10 +160,26 @@ internal static class KeyEvents
             return null;
         }
 
-        return condition.IsExists || current == 0 ? blank with { Requirement = RequiredKeyState.Absent }
-            : current > 0 ? blank with { Requirement = RequiredKeyState.Revision, SeenRevision = current }
-            : condition.IsAbsent ? blank with { Requirement = RequiredKeyState.Present }
-            : blank with { Requirement = RequiredKeyState.NotRevision, SeenRevision = condition.Revision };
+        if (condition.IsExists || current == 0)
+        {
+            return blank with { Requirement = RequiredKeyState.Absent };
+        }
+
+        if (current > 0)
+        {
+            return blank with { Requirement = RequiredKeyState.Revision, SeenRevision = current };
+        }
+
+        if (condition.IsAbsent)
+        {
+            return blank with { Requirement = RequiredKeyState.Present };
+        }
+
+        return blank with
+        {
+            Requirement = RequiredKeyState.NotRevision,
+            SeenRevision = condition.Revision,
+        };
     }
 
     private static KeyWriteEffect EffectOf(Operation operation) =>

@@ -160,11 +160,20 @@ internal sealed class KeyObservations
     public KeyEvent WriterOf(string value) => _writers[value];
 
     /// <summary>The revision of a write that took effect; -1 if unknown.</summary>
-    public long RevisionOf(KeyEvent write) =>
-        write.Revision >= 0 ? write.Revision
-        : write.Written is not null && _revisions.TryGetValue(write.Written, out (long Revision, Operation By) told)
-            ? told.Revision
-        : -1;
+    public long RevisionOf(KeyEvent write)
+    {
+        if (write.Revision >= 0)
+        {
+            return write.Revision;
+        }
+
+        if (write.Written is not null && _revisions.TryGetValue(write.Written, out (long Revision, Operation By) told))
+        {
+            return told.Revision;
+        }
+
+        return -1;
+    }
 
     /// <summary>The operation whose response showed at which revision the write took effect.</summary>
     public Operation WitnessOf(KnownWrite write) =>
@@ -196,7 +205,14 @@ internal sealed class KeyObservations
         while (low < high)
         {
             int middle = low + ((high - low) / 2);
-            (low, high) = known[middle].Revision <= revision ? (middle + 1, high) : (low, middle);
+            if (known[middle].Revision <= revision)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low == 0 ? null : known[low - 1];

@@ -98,10 +98,21 @@ internal static class OperationFormatter
         return index < 0 ? null : range.Items[index];
     }
 
-    private static string Among(Operation range, string? key) =>
-        key is null ? string.Empty
-        : Seen(range, key) is not { } item ? $", '{Short(key)}' not among them"
-        : $", among them '{Short(key)}' = '{Short(item.Value)}'{(item.ModRevision > 0 ? $" of revision {item.ModRevision}" : string.Empty)}";
+    private static string Among(Operation range, string? key)
+    {
+        if (key is null)
+        {
+            return string.Empty;
+        }
+
+        if (Seen(range, key) is not { } item)
+        {
+            return $", '{Short(key)}' not among them";
+        }
+
+        string revision = item.ModRevision > 0 ? $" of revision {item.ModRevision}" : string.Empty;
+        return $", among them '{Short(key)}' = '{Short(item.Value)}'{revision}";
+    }
 
     /// <summary>Capitalises the first letter of a sentence.</summary>
     public static string Capitalised(string sentence) => char.ToUpperInvariant(sentence[0]) + sentence[1..];

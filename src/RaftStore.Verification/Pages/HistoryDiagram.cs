@@ -207,14 +207,16 @@ internal sealed class HistoryDiagram
         int fits = (int)((width - 8) / 6.6);
         if (bar.Number > 0 || fits >= text.Length)
         {
-            text =
-                fits >= text.Length ? text
-                : fits >= 4 ? text[..(fits - 1)] + "…"
-                : bar.Number.ToString(CultureInfo.InvariantCulture);
+            if (fits < text.Length)
+            {
+                text = fits >= 4 ? text[..(fits - 1)] + "…" : bar.Number.ToString(CultureInfo.InvariantCulture);
+            }
+
             bool isInside = fits >= text.Length;
+            string insideClass = bar.Number > 0 ? "in" : "beside";
             svg.Append(
                 CultureInfo.InvariantCulture,
-                $"<text class=\"{(!isInside ? "tag" : bar.Number > 0 ? "in" : "beside")}\" "
+                $"<text class=\"{(isInside ? insideClass : "tag")}\" "
                     + $"x=\"{Html.Number(isInside ? bar.X + 5 : bar.X + width + 3)}\" y=\"{Html.Number(bar.Y + 14)}\">{Html.Escape(text)}</text>"
             );
         }

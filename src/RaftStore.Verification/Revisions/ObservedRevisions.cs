@@ -110,7 +110,14 @@ internal sealed class ObservedRevisions
         while (low < high)
         {
             int middle = low + ((high - low) / 2);
-            (low, high) = _times[middle] < time ? (middle + 1, high) : (low, middle);
+            if (_times[middle] < time)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low == 0 ? -1 : _highest[low - 1];

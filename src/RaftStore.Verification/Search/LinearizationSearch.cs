@@ -20,7 +20,7 @@ internal enum SearchOutcome
 /// overwrites a value that a remaining read must see, because no write could bring the value back. Writes with known
 /// revisions are ordered by revision, and other operations are placed between them according to the revisions in their
 /// responses. A write that may not have happened (an optional write) is tried only if the next operation contradicts
-/// the key's state (see <see cref="LinearizationProblem"/>).
+/// the key's state (see <see cref="OptionalWrites"/>).
 /// </remarks>
 internal sealed class LinearizationSearch
 {
@@ -182,7 +182,7 @@ internal sealed class LinearizationSearch
     /// <summary>Linearizes the next candidate, alone or after optional writes.</summary>
     private bool TryPlaceNext(int resumeAt, int resumeChain)
     {
-        int chains = _problem.HasOptional ? Chains.Length : 1;
+        int chains = _problem.Optional.Count > 0 ? Chains.Length : 1;
         _firstEnd = -1;
         for (int i = resumeAt < 0 ? _order.First : resumeAt; i >= 0; i = _order.After(i))
         {
@@ -334,15 +334,13 @@ internal sealed class LinearizationSearch
         {
             KeyWriteEffect effect =
                 link == OptionalWriteChoice.ConditionalPut ? KeyWriteEffect.Write : KeyWriteEffect.Delete;
-            write = _problem.Conditional.TryGetValue(state.Value, out KeyEvent[]? list)
-                ? Array.Find(list, entry => entry.Effect == effect)
-                : null;
+            write = _problem.Optional.FindConditional(state.Value, effect);
         }
         else
         {
             var kind = (OptionalWriteKind)link;
             int used = use.Of(kind);
-            KeyEvent[] queue = _problem.Optional[(int)kind];
+            KeyEvent[] queue = _problem.Optional.QueueOf(kind);
             write = used < queue.Length ? queue[used] : null;
             use = use.Plus(kind);
         }
@@ -353,7 +351,11 @@ internal sealed class LinearizationSearch
             return false;
         }
 
-        _firstEnd = _firstEnd < 0 ? _order.FirstEnd() : _firstEnd;
+        if (_firstEnd < 0)
+        {
+            _firstEnd = _order.FirstEnd();
+        }
+
         if (write.From > _operations[_firstEnd].To)
         {
             return false;
