@@ -3,16 +3,32 @@ using Microsoft.Extensions.Logging;
 namespace RaftStore.Client;
 
 /// <summary>The endpoints, their circuit breakers, and which of them is probably the leader.</summary>
-/// <remarks>Thread-safe.</remarks>
+/// <remarks>
+/// <para>
+/// A node's response reports its name, its leader and its term. <c>Observe</c> records such a report, and
+/// <see cref="Failed"/> records a failure. From these records, <see cref="Reassess"/> derives the leader, each node's
+/// health and the connection state. <see cref="First"/> and <see cref="IsUsable"/> route requests by the result.
+/// </para>
+/// <para>
+/// A node is <i>verified</i> if the user configured it, or if it has ever responded. A verified node is
+/// <i>reachable</i> while its circuit breaker is closed. A reachable node is <i>healthy</i> unless it has lost contact
+/// with the leader.
+/// </para>
+/// <para>Thread-safe. Routing reads without the lock, because a stale value only delays a request.</para>
+/// </remarks>
 internal sealed class EndpointSet(ClientContext context)
 {
     /// <summary>How long the client prefers other nodes after a request to a node times out.</summary>
     private static readonly TimeSpan AvoidanceTime = TimeSpan.FromSeconds(5);
 
     private readonly object _gate = new();
-    private Task _events = Task.CompletedTask;
+
+    /// <summary>Delivers the latest <see cref="StateChanged"/> event. The next event waits for this task.</summary>
+    private Task _lastEvent = Task.CompletedTask;
     private NodeEndpoint? _leader;
-    private NodeEndpoint? _lastGood;
+    private NodeEndpoint? _lastServed;
+
+    /// <summary>Counts the requests that need no leader, so that they rotate among the nodes.</summary>
     private uint _turn;
 
     /// <summary>
@@ -40,27 +56,44 @@ internal sealed class EndpointSet(ClientContext context)
     /// <summary>Whether the leader is known, and has a healthy endpoint.</summary>
     public bool HasLeader => _leader is not null;
 
+    /// <summary>False if all circuit breakers are open. If any node is reachable, at least one is healthy.</summary>
     public bool HasHealthyNode { get; private set; } = true;
 
     /// <summary>
     /// How each node has failed, if no node is reachable and a certificate is among the causes; otherwise null.
     /// </summary>
-    public string? CertificateProblem =>
-        HasHealthyNode || !All.Any(node => node.IsVerified && AttemptResult.IsAboutCertificate(node.Failure))
-            ? null
-            : string.Join(
-                "; ",
-                All.Where(node => node.IsVerified)
-                    .GroupBy(node => node.Failure, node => node.Address.Authority)
-                    .Select(group => $"{string.Join(", ", group)} {group.Key}")
+    public string? CertificateProblem
+    {
+        get
+        {
+            if (HasHealthyNode)
+            {
+                return null;
+            }
+
+            bool involvesCertificate = All.Any(node =>
+                node.IsVerified && AttemptResult.IsAboutCertificate(node.Failure)
             );
+            return involvesCertificate ? DescribeFailures() : null;
+        }
+    }
 
     /// <summary>
     /// Why calls fail although the nodes may be up: a certificate, or another cluster at their addresses. Null if no
     /// such cause is known.
     /// </summary>
-    public string? OutageCause =>
-        CertificateProblem ?? (HasLeader ? null : Array.Find(All, node => node.OtherCluster is not null)?.OtherCluster);
+    public string? OutageCause
+    {
+        get
+        {
+            if (CertificateProblem is { } problem)
+            {
+                return problem;
+            }
+
+            return HasLeader ? null : Array.Find(All, node => node.OtherCluster is not null)?.OtherCluster;
+        }
+    }
 
     /// <summary>
     /// Chooses the node to try first. A read of keys prefers a nearby node. Other requests that need a leader go to the
@@ -75,37 +108,45 @@ internal sealed class EndpointSet(ClientContext context)
         }
 
         NodeEndpoint[] all = All;
-        NodeEndpoint? preferred = _leader ?? _lastGood;
+        int start = StartIndex(all, request);
         TimeSpan now = context.Now;
-
-        // The first stale read goes to the first endpoint, since users list the nearest node first.
-        int start = request.PrefersLeader
-            ? Math.Max(0, Array.IndexOf(all, preferred))
-            : (int)(unchecked(Interlocked.Increment(ref _turn) - 1) % all.Length);
         NodeEndpoint? fallback = null;
         for (int i = 0; i < all.Length; i++)
         {
             NodeEndpoint node = all[(start + i) % all.Length];
-            if (IsUsable(node, request))
+            if (!IsUsable(node, request))
             {
-                if (node != request.Avoids && now >= node.AvoidedUntil)
-                {
-                    return node;
-                }
+                continue;
+            }
 
-                fallback = fallback is null || fallback == request.Avoids ? node : fallback;
+            bool isAvoided = node == request.Avoids || now < node.AvoidedUntil;
+            if (!isAvoided)
+            {
+                return node;
+            }
+
+            // If all usable nodes are avoided, take the first one, unless that one has just failed this request.
+            if (fallback is null || fallback == request.Avoids)
+            {
+                fallback = node;
             }
         }
 
         return fallback ?? all[0];
     }
 
-    /// <summary>
-    /// Whether a request may go to a node. If all circuit breakers are open, the client may try any configured
-    /// endpoint, and any endpoint that has ever responded.
-    /// </summary>
-    public bool IsUsable(NodeEndpoint node, ApiRequest request) =>
-        HasHealthyNode ? node.IsHealthy || (node.IsReachable && !request.PrefersLeader) : node.IsVerified;
+    /// <summary>Whether a request may go to a node.</summary>
+    public bool IsUsable(NodeEndpoint node, ApiRequest request)
+    {
+        if (!HasHealthyNode)
+        {
+            // All circuit breakers are open, so there is no better node to try.
+            return node.IsVerified;
+        }
+
+        // A node that has lost contact with the leader can still serve stale reads.
+        return node.IsHealthy || (node.IsReachable && !request.PrefersLeader);
+    }
 
     /// <summary>
     /// Finds the best node for a retry: another nearby node, or else the leader. Returns the chosen node's index in
@@ -123,31 +164,33 @@ internal sealed class EndpointSet(ClientContext context)
             response.Number("RaftStore-Term") ?? 0
         );
 
+    /// <inheritdoc cref="Observe(NodeEndpoint, ApiResponse)"/>
     public void Observe(NodeEndpoint node, string? name, string? leader, long term)
     {
-        bool wasDown,
-            isChange;
+        bool wasDown;
+        bool hasOtherLeaderOrTerm;
         lock (_gate)
         {
             node.HeardAt = context.Now;
 
             // A response from a proxy or from Kestrel itself has no node name, so keep the name, leader and term that
             // the node last reported.
-            (string? Name, string? Leader, long Term) report = name is null ? node.Report : (name, leader, term);
-            if (node is { IsReachable: true, HasResponded: true } && report == node.Report)
+            (string? Name, string? Leader, long Term) before = node.Report;
+            (string? Name, string? Leader, long Term) report = name is null ? before : (name, leader, term);
+            bool isNothingNew = node.IsReachable && node.HasResponded && report == before;
+            if (isNothingNew)
             {
                 return;
             }
 
-            wasDown = node is { IsReachable: false, IsVerified: true };
-            isChange = node.HasResponded && (report.Leader, report.Term) != (node.Report.Leader, node.Report.Term);
-            (node.Report, node.IsVerified, node.IsReachable, node.HasResponded, node.Failure) = (
-                report,
-                true,
-                true,
-                true,
-                null
-            );
+            wasDown = node.IsVerified && !node.IsReachable;
+            hasOtherLeaderOrTerm = node.HasResponded && (report.Leader != before.Leader || report.Term != before.Term);
+
+            node.Report = report;
+            node.IsVerified = true;
+            node.IsReachable = true;
+            node.HasResponded = true;
+            node.Failure = null;
             Reassess();
         }
 
@@ -156,14 +199,18 @@ internal sealed class EndpointSet(ClientContext context)
             ClientLog.NodeUp(context.Log, node.Origin);
         }
 
-        if (isChange)
+        if (hasOtherLeaderOrTerm)
         {
             Disturbed?.Invoke();
         }
     }
 
     /// <summary>Makes later requests start at this node while no leader is known.</summary>
-    public void Served(NodeEndpoint node) => (_lastGood, node.AvoidedUntil) = (node, TimeSpan.Zero);
+    public void Served(NodeEndpoint node)
+    {
+        _lastServed = node;
+        node.AvoidedUntil = TimeSpan.Zero;
+    }
 
     /// <summary>
     /// Records that a request to this node timed out, so that other nodes are preferred for a while. A node that timed
@@ -171,29 +218,31 @@ internal sealed class EndpointSet(ClientContext context)
     /// </summary>
     public void TimedOut(NodeEndpoint node) => node.AvoidedUntil = context.Now + AvoidanceTime;
 
-    /// <summary>Opens a node's breaker.</summary>
+    /// <summary>Opens a node's circuit breaker.</summary>
     /// <param name="reason">
     /// How the node failed, as a phrase that follows the node's address in the log message.
     /// </param>
     public void Failed(NodeEndpoint node, string reason)
     {
-        bool wasReachable,
-            isNewCause;
+        bool wasReachable;
+        bool isNewCertificateProblem;
         lock (_gate)
         {
-            // A node that was down may come back and then fail the TLS handshake, which needs another remedy.
-            (wasReachable, isNewCause) = (
-                node.IsReachable,
-                node.IsVerified && reason != node.Failure && AttemptResult.IsAboutCertificate(reason)
-            );
-            (node.IsReachable, node.Failure) = (false, reason);
+            wasReachable = node.IsReachable;
+            isNewCertificateProblem =
+                node.IsVerified && reason != node.Failure && AttemptResult.IsAboutCertificate(reason);
+
+            node.IsReachable = false;
+            node.Failure = reason;
             if (wasReachable)
             {
                 Reassess();
             }
         }
 
-        if (isNewCause || wasReachable)
+        // A node that was down may come back and then fail the TLS handshake. That needs another remedy, so it is
+        // logged too.
+        if (wasReachable || isNewCertificateProblem)
         {
             ClientLog.NodeDown(context.Log, node.Origin, reason);
         }
@@ -221,7 +270,8 @@ internal sealed class EndpointSet(ClientContext context)
                     .Except(All.Select(node => node.Address))
                     .Select(address => new NodeEndpoint(address, isSeed: false)),
             ];
-            All = [.. All.Where(node => node.IsSeed || addresses.Contains(node.Address)), .. added];
+            IEnumerable<NodeEndpoint> kept = All.Where(node => node.IsSeed || addresses.Contains(node.Address));
+            All = [.. kept, .. added];
             Reassess();
             return added.Length > 0;
         }
@@ -238,59 +288,108 @@ internal sealed class EndpointSet(ClientContext context)
         }
     }
 
+    /// <summary>The index in <paramref name="all"/> at which the search for a usable node starts.</summary>
+    private int StartIndex(NodeEndpoint[] all, ApiRequest request)
+    {
+        if (request.PrefersLeader)
+        {
+            int preferred = Array.IndexOf(all, _leader ?? _lastServed);
+            return preferred >= 0 ? preferred : 0;
+        }
+
+        // The first stale read goes to the first endpoint, since users list the nearest node first.
+        uint turn = unchecked(Interlocked.Increment(ref _turn) - 1);
+        return (int)(turn % all.Length);
+    }
+
+    /// <summary>Says how the verified nodes have failed, such as "a:1, b:1 refused the connection; c:1 ...".</summary>
+    private string DescribeFailures()
+    {
+        IEnumerable<string> failures = All.Where(node => node.IsVerified)
+            .GroupBy(node => node.Failure, node => node.Address.Authority)
+            .Select(group => $"{string.Join(", ", group)} {group.Key}");
+        return string.Join("; ", failures);
+    }
+
     /// <summary>
-    /// Uses the reports of the reachable nodes to update the leader, each node's health and the connection state. The
-    /// highest term wins.
+    /// Derives the leader, each node's health and the connection state from the reports of the reachable nodes. The
+    /// caller holds the lock.
     /// </summary>
     private void Reassess()
     {
         NodeEndpoint[] reachable = [.. All.Where(node => node.IsReachable)];
-        (_, string? leader, long term) = reachable
-            .Select(node => node.Report)
-            .Where(report => report.Leader is not null)
-            .DefaultIfEmpty()
-            .MaxBy(report => report.Term);
+        (string? leader, long term) = NewestLeader(reachable);
         foreach (NodeEndpoint node in All)
         {
-            node.IsHealthy =
-                node.IsReachable
-                && (
-                    leader is null
-                    || node.Report.Term == 0
-                    || (node.Report.Leader is not null && node.Report.Term >= term)
-                );
+            node.IsHealthy = node.IsReachable && !HasLostContact(node, leader, term);
         }
 
         // A configured endpoint may be a load balancer, which looks like the leader whenever the leader sent its last
         // response. Search from the end of the list, to prefer the addresses that the members advertise.
         _leader = leader is null ? null : reachable.LastOrDefault(node => node.IsHealthy && node.Report.Name == leader);
         Nearby.Reassess(All);
-        LeaderTerm = leader is null ? LeaderTerm : term;
+        if (leader is not null)
+        {
+            LeaderTerm = term;
+        }
+
         HasHealthyNode = reachable.Length > 0;
-        NodeEndpoint[] heard = [.. reachable.Where(node => node.HasResponded)];
-        SetState(
-            reachable.Length == 0 ? RaftStoreConnectionState.Disconnected
-            : heard.Length == 0 ? State
-            : leader is null && heard.Any(node => node.Report.Name is not null) ? RaftStoreConnectionState.NoLeader
-            : RaftStoreConnectionState.Connected
-        );
+        SetState(DeriveState(reachable, leader));
+    }
+
+    /// <summary>The reported leader with the highest term. The name is null if no node reports a leader.</summary>
+    private static (string? Name, long Term) NewestLeader(NodeEndpoint[] nodes) =>
+        nodes
+            .Where(node => node.Report.Leader is not null)
+            .Select(node => (node.Report.Leader, node.Report.Term))
+            .DefaultIfEmpty()
+            .MaxBy(report => report.Term);
+
+    /// <summary>Whether a node reports no leader, or an older term, although another node knows the leader.</summary>
+    private static bool HasLostContact(NodeEndpoint node, string? leader, long leaderTerm)
+    {
+        // Without a leader, or without the node's term, there is nothing to compare.
+        if (leader is null || node.Report.Term == 0)
+        {
+            return false;
+        }
+
+        return node.Report.Leader is null || node.Report.Term < leaderTerm;
+    }
+
+    private RaftStoreConnectionState DeriveState(NodeEndpoint[] reachable, string? leader)
+    {
+        if (reachable.Length == 0)
+        {
+            return RaftStoreConnectionState.Disconnected;
+        }
+
+        // A configured endpoint counts as reachable before its first response, which proves nothing yet.
+        NodeEndpoint[] responded = [.. reachable.Where(node => node.HasResponded)];
+        if (responded.Length == 0)
+        {
+            return State;
+        }
+
+        // A response without a node name, such as a proxy's, does not show that there is no leader.
+        bool lacksLeader = leader is null && responded.Any(node => node.Report.Name is not null);
+        return lacksLeader ? RaftStoreConnectionState.NoLeader : RaftStoreConnectionState.Connected;
     }
 
     private void SetState(RaftStoreConnectionState state)
     {
-        if (state != State)
+        if (state == State)
         {
-            RaftStoreStateChangedEventArgs change = new(State, state);
-            State = state;
-            _events = ClientRuntime.After(_events, _ =>
-            {
-                ClientLog.StateChanged(
-                    context.Log,
-                    state == RaftStoreConnectionState.Connected ? LogLevel.Information : LogLevel.Warning,
-                    state
-                );
-                StateChanged?.Invoke(change);
-            });
+            return;
         }
+
+        RaftStoreStateChangedEventArgs change = new(State, state);
+        State = state;
+        _lastEvent = ClientRuntime.After(_lastEvent, _ =>
+        {
+            LogLevel level = state == RaftStoreConnectionState.Connected ? LogLevel.Information : LogLevel.Warning;
+            ClientLog.StateChanged(context.Log, level, state);
+            StateChanged?.Invoke(change);
+        });
     }
 }
