@@ -219,7 +219,8 @@ public static class RaftStoreClientExtensions
         CancellationToken cancellationToken = default
     )
     {
-        (long revision, List<StoreEntry> entries) = (0, []);
+        long revision = 0;
+        List<StoreEntry> entries = [];
         await foreach (ListPage page in client.ListPagesAsync(range, options, cancellationToken).ConfigureAwait(false))
         {
             revision = page.Revision;

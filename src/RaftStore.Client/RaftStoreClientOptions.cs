@@ -313,11 +313,22 @@ public sealed class RaftStoreClientOptions
     /// <exception cref="ArgumentException">
     /// The credentials are malformed, or their file is missing or empty.
     /// </exception>
-    internal RaftStoreCredentials? ReadCredentials() =>
-        (Token ?? ReadSecret(TokenFile, nameof(TokenFile))?.Trim()) is { } token ? RaftStoreCredentials.FromToken(token)
-        : User is not null
-            ? RaftStoreCredentials.FromPassword(User, Password ?? ReadSecret(PasswordFile, nameof(PasswordFile)) ?? "")
-        : null;
+    internal RaftStoreCredentials? ReadCredentials()
+    {
+        string? token = Token ?? ReadSecret(TokenFile, nameof(TokenFile))?.Trim();
+        if (token is not null)
+        {
+            return RaftStoreCredentials.FromToken(token);
+        }
+
+        if (User is null)
+        {
+            return null;
+        }
+
+        string password = Password ?? ReadSecret(PasswordFile, nameof(PasswordFile)) ?? "";
+        return RaftStoreCredentials.FromPassword(User, password);
+    }
 
     private static string? ReadSecret(string? path, string name)
     {

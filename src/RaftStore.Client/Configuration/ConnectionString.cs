@@ -51,9 +51,12 @@ internal static partial class ConnectionString
 
     public static void Apply(string text, RaftStoreClientOptions options)
     {
-        Dictionary<string, string> parts = string.IsNullOrWhiteSpace(text)
-            ? throw Invalid("is empty. Use http://HOST:PORT,http://HOST:PORT")
-            : Split(text);
+        if (string.IsNullOrWhiteSpace(text))
+        {
+            throw Invalid("is empty. Use http://HOST:PORT,http://HOST:PORT");
+        }
+
+        Dictionary<string, string> parts = Split(text);
         foreach ((string name, string value) in parts)
         {
             TextSetters.GetValueOrDefault(name)?.Invoke(options, value);
@@ -68,7 +71,8 @@ internal static partial class ConnectionString
         bool? isTls = Flag("Tls");
         if (parts.TryGetValue("Endpoints", out string? endpoints))
         {
-            string scheme = isTls ?? (options.CaFile ?? options.CertificateFile) is not null ? "https" : "http";
+            bool hasTlsFiles = options.CaFile is not null || options.CertificateFile is not null;
+            string scheme = (isTls ?? hasTlsFiles) ? "https" : "http";
             options.Endpoints =
             [
                 .. endpoints
@@ -77,20 +81,40 @@ internal static partial class ConnectionString
             ];
         }
 
-        if (isTls is { } wanted && options.Endpoints.Any(endpoint => endpoint.Scheme == Uri.UriSchemeHttps != wanted))
+        if (isTls is { } wanted && options.Endpoints.Any(endpoint => (endpoint.Scheme == Uri.UriSchemeHttps) != wanted))
         {
             throw Invalid("has a value for Tls that contradicts the scheme of an endpoint");
         }
 
-        bool? Flag(string name) =>
-            !parts.TryGetValue(name, out string? value) ? null
-            : bool.TryParse(value, out bool flag) ? flag
-            : throw Invalid($"has a bad value for {name}. Use true or false");
+        bool? Flag(string name)
+        {
+            if (!parts.TryGetValue(name, out string? value))
+            {
+                return null;
+            }
 
-        TimeSpan? Time(string name) =>
-            !parts.TryGetValue(name, out string? value) ? null
-            : ApiDuration.TryParse(value, out long ms) ? TimeSpan.FromMilliseconds(ms)
-            : throw Invalid($"has a bad value for {name}. Use a whole number with ms, s, m or h, such as 10s");
+            if (!bool.TryParse(value, out bool flag))
+            {
+                throw Invalid($"has a bad value for {name}. Use true or false");
+            }
+
+            return flag;
+        }
+
+        TimeSpan? Time(string name)
+        {
+            if (!parts.TryGetValue(name, out string? value))
+            {
+                return null;
+            }
+
+            if (!ApiDuration.TryParse(value, out long ms))
+            {
+                throw Invalid($"has a bad value for {name}. Use a whole number with ms, s, m or h, such as 10s");
+            }
+
+            return TimeSpan.FromMilliseconds(ms);
+        }
     }
 
     /// <summary>Quotes an endpoint for a message, unless it may contain credentials.</summary>
@@ -104,21 +128,15 @@ internal static partial class ConnectionString
         int number = 0;
         foreach (Match part in Part().Matches(text).Where(part => part.Value.Trim().TrimEnd(';').Length > 0))
         {
-            string given =
-                part.Groups["name"].Success ? part.Groups["name"].Value
-                : number == 0 ? "Endpoints"
-                : "";
             number++;
+            string given = part.Groups["name"].Value;
+            if (number == 1 && !part.Groups["name"].Success)
+            {
+                given = "Endpoints";
+            }
 
-            // An error message must not quote the text after an unquoted secret. If the secret contains a semicolon,
-            // the text after the semicolon is still part of the secret.
             string name = Array.Find(Names, known => known.Equals(given, StringComparison.OrdinalIgnoreCase))
-                ?? throw Invalid(
-                    followsSecret
-                        ? $"has an unknown name in part {number}. If a password contains a semicolon, put it in quotes"
-                    : given.Length == 0 ? $"has no Name= in part {number}"
-                    : $"has the unknown name '{given}'. Use {string.Join(", ", Names)}"
-                );
+                ?? throw UnknownName(given, number, followsSecret);
             string quote = part.Groups["quote"].Value;
             string value =
                 quote.Length == 0
@@ -137,6 +155,25 @@ internal static partial class ConnectionString
         }
 
         return parts;
+    }
+
+    private static ArgumentException UnknownName(string given, int partNumber, bool followsSecret)
+    {
+        // An error message must not quote the text after an unquoted secret. If the secret contains a semicolon, the
+        // text after the semicolon is still part of the secret.
+        if (followsSecret)
+        {
+            return Invalid(
+                $"has an unknown name in part {partNumber}. If a password contains a semicolon, put it in quotes"
+            );
+        }
+
+        if (given.Length == 0)
+        {
+            return Invalid($"has no Name= in part {partNumber}");
+        }
+
+        return Invalid($"has the unknown name '{given}'. Use {string.Join(", ", Names)}");
     }
 
     private static Uri ParseEndpoint(string text, string scheme)

@@ -139,11 +139,13 @@ internal sealed class CredentialSource(ClientContext context)
                 ClientLog.CredentialsRefused(context.Log, response.Problem.Detail);
             }
 
-            _areRefused = call.AwaitsCredentials = true;
+            call.AwaitsCredentials = true;
+            _areRefused = true;
         }
         else if ((_areRefused || !_wereAccepted) && response.IsConclusive)
         {
-            (_wereAccepted, _areRefused) = (true, false);
+            _wereAccepted = true;
+            _areRefused = false;
         }
     }
 

@@ -28,7 +28,8 @@ internal sealed class PemFiles
 
     private PemFiles(Part<X509Certificate2Collection>? authorities, Part<SslStreamCertificateContext>? identity)
     {
-        (_authorities, _identity) = (authorities, identity);
+        _authorities = authorities;
+        _identity = identity;
         _current = Build();
     }
 
@@ -97,7 +98,11 @@ internal sealed class PemFiles
         {
             bool hasChanged = _authorities?.Reload(log) == true;
             hasChanged |= _identity?.Reload(log) == true;
-            _current = hasChanged ? Build() : _current;
+            if (hasChanged)
+            {
+                _current = Build();
+            }
+
             return hasChanged;
         }
     }
@@ -109,23 +114,36 @@ internal sealed class PemFiles
     public static string? DescribeDates(X509Certificate2 certificate)
     {
         DateTime now = ClientRuntime.SystemClock.GetUtcNow().UtcDateTime;
-        (DateTime from, DateTime until) = (
-            certificate.NotBefore.ToUniversalTime(),
-            certificate.NotAfter.ToUniversalTime()
-        );
-        return now > until ? FormattableString.Invariant($"expired at {until:u}")
-            : now < from ? FormattableString.Invariant($"is not valid until {from:u}")
-            : null;
+        DateTime from = certificate.NotBefore.ToUniversalTime();
+        DateTime until = certificate.NotAfter.ToUniversalTime();
+        if (now > until)
+        {
+            return FormattableString.Invariant($"expired at {until:u}");
+        }
+
+        if (now < from)
+        {
+            return FormattableString.Invariant($"is not valid until {from:u}");
+        }
+
+        return null;
     }
 
     private static X509Certificate2Collection Certificates(string text)
     {
         X509Certificate2Collection certificates = [];
         certificates.ImportFromPem(text);
-        return certificates.Count == 0 ? throw new CryptographicException("it holds no certificate")
-            : text.AsSpan().Count("-----BEGIN CERTIFICATE-----") > certificates.Count
-                ? throw new CryptographicException("it holds an incomplete certificate")
-            : certificates;
+        if (certificates.Count == 0)
+        {
+            throw new CryptographicException("it holds no certificate");
+        }
+
+        if (text.AsSpan().Count("-----BEGIN CERTIFICATE-----") > certificates.Count)
+        {
+            throw new CryptographicException("it holds an incomplete certificate");
+        }
+
+        return certificates;
     }
 
     private static SslStreamCertificateContext Identify(string[] texts, SslStreamCertificateContext? inUse)
@@ -188,7 +206,8 @@ internal sealed class PemFiles
         /// <param name="parse">Gets the files' contents, and the value in use.</param>
         public Part(string[] paths, Func<string[], T?, T> parse, Func<Exception, Exception> error)
         {
-            (_paths, _parse) = (paths, parse);
+            _paths = paths;
+            _parse = parse;
             try
             {
                 _texts = Array.ConvertAll(paths, File.ReadAllText);
@@ -210,7 +229,8 @@ internal sealed class PemFiles
                 bool hasChanged = !texts.SequenceEqual(_texts);
                 if (hasChanged)
                 {
-                    (Value, _texts) = (_parse(texts, Value), texts);
+                    Value = _parse(texts, Value);
+                    _texts = texts;
                     ClientLog.Reloaded(log, _paths[0]);
                 }
 
@@ -221,7 +241,8 @@ internal sealed class PemFiles
             {
                 if (e.Message != _loggedError)
                 {
-                    ClientLog.ReloadFailed(log, string.Join(" and ", _paths.Distinct()), _loggedError = e.Message);
+                    _loggedError = e.Message;
+                    ClientLog.ReloadFailed(log, string.Join(" and ", _paths.Distinct()), _loggedError);
                 }
 
                 return false;

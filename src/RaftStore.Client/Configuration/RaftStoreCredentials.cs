@@ -5,8 +5,11 @@ namespace RaftStore.Client;
 /// <summary>A token, or a user's name and password. <see cref="object.ToString"/> shows neither.</summary>
 public sealed class RaftStoreCredentials
 {
-    private RaftStoreCredentials(string authorization, string? user = null) =>
-        (Authorization, User) = (authorization, user);
+    private RaftStoreCredentials(string authorization, string? user = null)
+    {
+        Authorization = authorization;
+        User = user;
+    }
 
     /// <summary>The user's name; null for a token.</summary>
     internal string? User { get; }

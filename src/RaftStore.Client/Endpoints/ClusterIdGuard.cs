@@ -198,10 +198,9 @@ internal sealed class ClusterIdGuard(
     {
         using CancellationTokenSource limit = new(_timeout, context.Options.TimeProvider);
         NodeEndpoint node = _seeds.First(seed => seed.Address == responding[0]);
-        if (
-            (await RequestAsync(node, "/v1/cluster", authorization, limit.Token).ConfigureAwait(false)).Response
-            is not { IsSuccess: true } response
-        )
+        AttemptResult result = await RequestAsync(node, "/v1/cluster", authorization, limit.Token)
+            .ConfigureAwait(false);
+        if (result.Response is not { IsSuccess: true } response)
         {
             return WithoutResponse(limit);
         }
@@ -221,13 +220,17 @@ internal sealed class ClusterIdGuard(
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
         if ((nonMembers.Length - withoutAddress) * 2 < _seeds.Length)
         {
-            return responding.Length * 2 > cluster.Members.Count ? ClusterIdVerdict.All
-                : string.IsNullOrEmpty(cluster.Leader) ? ClusterIdVerdict.Reads
-                : ClusterIdVerdict.Nothing;
+            if (responding.Length * 2 > cluster.Members.Count)
+            {
+                return ClusterIdVerdict.All;
+            }
+
+            return string.IsNullOrEmpty(cluster.Leader) ? ClusterIdVerdict.Reads : ClusterIdVerdict.Nothing;
         }
 
+        string belong = responding.Length == 1 ? "belongs" : "belong";
         throw Refuse(
-            $"{Names(responding)} {(responding.Length == 1 ? "belongs" : "belong")} to cluster {id}, which has no member at {Names(nonMembers)}; "
+            $"{Names(responding)} {belong} to cluster {id}, which has no member at {Names(nonMembers)}; "
                 + "no node responds there"
         );
     }

@@ -49,11 +49,15 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
         {
             lock (_replaced)
             {
-                _revision = id is not null && id == _id ? Math.Max(_revision, revision) : _revision;
+                if (id is not null && id == _id)
+                {
+                    _revision = Math.Max(_revision, revision);
+                }
             }
         }
 
-        return id is null || id == (_id ?? id);
+        string? ownId = _id;
+        return id is null || ownId is null || id == ownId;
     }
 
     /// <summary>

@@ -35,7 +35,8 @@ internal sealed class MemberDiscovery : IDisposable
 
     public MemberDiscovery(ClientContext context, RequestRunner runner)
     {
-        (_context, _runner) = (context, runner);
+        _context = context;
+        _runner = runner;
         _timer = context.CreateTimer(() => _ = RefreshAsync());
     }
 
@@ -82,9 +83,8 @@ internal sealed class MemberDiscovery : IDisposable
                 Lane = CallLane.Housekeeping,
                 IsBackground = true,
             };
-            ClusterStatus cluster = (
-                await _runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false)
-            ).Read(ApiJson.Default.ClusterStatus);
+            ApiResponse response = await _runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false);
+            ClusterStatus cluster = response.Read(ApiJson.Default.ClusterStatus);
 
             // Credentials must never move from https to http.
             string scheme = _context.Options.Endpoints.Any(seed => seed.Scheme == Uri.UriSchemeHttps)
@@ -118,12 +118,19 @@ internal sealed class MemberDiscovery : IDisposable
                 ClientLog.UnknownZone(_context.Log, zone!);
             }
 
-            next = isComplete && (!lacksZone || _hasWarned) ? Interval : next;
+            if (isComplete && (!lacksZone || _hasWarned))
+            {
+                next = Interval;
+            }
         }
         catch (Exception e)
         {
             // Do not retry quickly with a wrong password, because the server would lock the user out.
-            next = e is RaftStoreException { IsTransient: true } ? next : Interval;
+            if (e is not RaftStoreException { IsTransient: true })
+            {
+                next = Interval;
+            }
+
             ClientLog.BackgroundFailed(_context.Log, "discover", e);
         }
 

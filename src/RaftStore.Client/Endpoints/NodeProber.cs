@@ -72,11 +72,10 @@ internal sealed class NodeProber(
     public ProbeUrgency Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
     {
         NodeEndpoint[] nodes = endpoints.All;
-        foreach (
-            NodeEndpoint node in nodes.Where(node =>
-                node is { IsProbing: true, IsReachable: true } && node.HeardAt <= node.ProbedAt
-            )
-        )
+        IEnumerable<NodeEndpoint> silent = nodes.Where(node =>
+            node is { IsProbing: true, IsReachable: true } && node.HeardAt <= node.ProbedAt
+        );
+        foreach (NodeEndpoint node in silent)
         {
             // Measure the wait in timer ticks, so that a pause of this process is not mistaken for an unresponsive
             // node.
@@ -91,16 +90,27 @@ internal sealed class NodeProber(
             }
         }
 
-        (_stalledSince, _wasStalled) = (_wasStalled ? _stalledSince : now, isStalled);
+        if (!_wasStalled)
+        {
+            _stalledSince = now;
+        }
+
+        _wasStalled = isStalled;
         ProbeUrgency need = isStalled ? ProbeUrgency.Urgent : ProbeUrgency.None;
         foreach (NodeEndpoint node in nodes)
         {
             if (IntervalOf(node, now, isStalled, streaming) is { } interval)
             {
-                need = need == ProbeUrgency.None ? ProbeUrgency.Background : need;
+                if (need == ProbeUrgency.None)
+                {
+                    need = ProbeUrgency.Background;
+                }
+
                 if (!node.IsProbing && (node.ProbedAt < TimeSpan.Zero || now - node.ProbedAt >= interval))
                 {
-                    (node.ProbedAt, node.ProbeWaited, node.IsProbing) = (now, TimeSpan.Zero, true);
+                    node.ProbedAt = now;
+                    node.ProbeWaited = TimeSpan.Zero;
+                    node.IsProbing = true;
                     _ = ProbeAsync(node);
                 }
             }

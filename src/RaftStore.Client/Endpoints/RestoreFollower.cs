@@ -44,7 +44,10 @@ internal sealed class RestoreFollower(
             "That cluster was restored from a backup. This client switches to it once its own cluster has no leader";
         lock (_gate)
         {
-            _check = _check.IsCompleted ? ClientRuntime.Run(CheckAsync) : _check;
+            if (_check.IsCompleted)
+            {
+                _check = ClientRuntime.Run(CheckAsync);
+            }
         }
     }
 
@@ -92,17 +95,16 @@ internal sealed class RestoreFollower(
             {
                 NodeEndpoint[] nodes = endpoints.All;
                 AttemptResult[] results = await Task.WhenAll(nodes.Select(ProbeAsync)).ConfigureAwait(false);
-                if (
-                    FindSuccessor([.. results.Select(result => result.Response).OfType<ApiResponse>()])
-                    is not { } successor
-                )
+                ApiResponse[] responses = [.. results.Select(result => result.Response).OfType<ApiResponse>()];
+                if (FindSuccessor(responses) is not { } successor)
                 {
                     return;
                 }
 
                 if (since is null)
                 {
-                    (since, _isSwitching) = (context.Now, true);
+                    since = context.Now;
+                    _isSwitching = true;
                     Superseded?.Invoke();
                 }
 

@@ -45,13 +45,13 @@ internal sealed class ZoneAwareNodeSelector(ClientContext context)
     /// </summary>
     public void Reassess(NodeEndpoint[] all)
     {
-        (NodeEndpoint[] replicas, NodeEndpoint[] voters) = (
-            Find(member => member.ReadReplica == true),
-            Find(member => member.ReadReplica != true)
-        );
+        NodeEndpoint[] replicas = Find(member => member.ReadReplica == true);
+        NodeEndpoint[] voters = Find(member => member.ReadReplica != true);
         if (!replicas.SequenceEqual(_replicas) || !voters.SequenceEqual(_voters))
         {
-            (_changedAt, _replicas, _voters) = (context.Now, replicas, voters);
+            _changedAt = context.Now;
+            _replicas = replicas;
+            _voters = voters;
         }
 
         // A load balancer can match a member too, because it reports the name of the last node that responded through

@@ -39,7 +39,9 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     )
     {
         options ??= new LogOptions();
-        (Moment? since, Moment? until, long? next) = (Fix(options.Since), Fix(options.Until), null);
+        Moment? since = Fix(options.Since);
+        Moment? until = Fix(options.Until);
+        long? next = null;
         do
         {
             RequestTarget target = RequestTarget
@@ -63,11 +65,13 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
                 yield return ToSummary(revision);
             }
 
-            (since, until, next) = (
-                since is null ? null : Moment.FromRevision(page.Since),
-                Moment.FromRevision(page.Next ?? 0),
-                page.Next
-            );
+            if (since is not null)
+            {
+                since = Moment.FromRevision(page.Since);
+            }
+
+            until = Moment.FromRevision(page.Next ?? 0);
+            next = page.Next;
         } while (next is not null);
     }
 
@@ -80,7 +84,10 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
     {
         ArgumentNullException.ThrowIfNull(from);
         options ??= new DiffOptions();
-        (Moment? start, Moment? end, string? cursor, long newest) = (Fix(from), Fix(options.To), null, 0);
+        Moment? start = Fix(from);
+        Moment? end = Fix(options.To);
+        string? cursor = null;
+        long newest = 0;
         do
         {
             RequestTarget target = RequestTarget
@@ -89,7 +96,11 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
                 .Add("to", end)
                 .Add("limit", options.PageSize)
                 .AddFlag("keys_only", options.KeysOnly);
-            target = cursor is null ? target : target.Add("cursor", Uri.EscapeDataString(cursor));
+            if (cursor is not null)
+            {
+                target = target.Add("cursor", Uri.EscapeDataString(cursor));
+            }
+
             ApiResponse response = await GetAsync("diff", target, options.Consistency, newest, cancellationToken)
                 .ConfigureAwait(false);
             DiffResponse page = response.Read(ApiJson.Default.DiffResponse);
@@ -104,12 +115,10 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
                 };
             }
 
-            (start, end, cursor, newest) = (
-                Moment.FromRevision(page.From),
-                Moment.FromRevision(page.To),
-                page.Cursor,
-                Math.Max(page.From, page.To)
-            );
+            start = Moment.FromRevision(page.From);
+            end = Moment.FromRevision(page.To);
+            cursor = page.Cursor;
+            newest = Math.Max(page.From, page.To);
         } while (cursor is not null);
     }
 

@@ -132,8 +132,18 @@ internal static class ClientConfigurationReader
             : throw new ArgumentException("Use a whole number.");
 
     /// <summary>A bare number is refused, because <see cref="TimeSpan"/> would read it as days.</summary>
-    private static TimeSpan Time(string text) =>
-        ApiDuration.TryParse(text, out long ms) ? TimeSpan.FromMilliseconds(ms)
-        : text.Contains(':') && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan time) ? time
-        : throw new ArgumentException("Use a time such as 500ms, 10s or 00:00:10.");
+    private static TimeSpan Time(string text)
+    {
+        if (ApiDuration.TryParse(text, out long ms))
+        {
+            return TimeSpan.FromMilliseconds(ms);
+        }
+
+        if (text.Contains(':') && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan time))
+        {
+            return time;
+        }
+
+        throw new ArgumentException("Use a time such as 500ms, 10s or 00:00:10.");
+    }
 }

@@ -97,10 +97,12 @@ internal sealed class GetBatcher(
     {
         lock (_gate)
         {
-            (hasSlot, early) = (_inFlight < MaxInFlight, null);
+            hasSlot = _inFlight < MaxInFlight;
+            early = null;
             if (hasSlot)
             {
-                (_inFlight, _sentAt) = (_inFlight + 1, now);
+                _inFlight++;
+                _sentAt = now;
                 return null;
             }
 
@@ -120,7 +122,8 @@ internal sealed class GetBatcher(
             _queue.Enqueue(waiter);
             if (_queue.Count >= EarlyBatchKeys && _inFlight < MaxInFlightInBurst)
             {
-                (_inFlight, early) = (_inFlight + 1, TakeBatch());
+                _inFlight++;
+                early = TakeBatch();
             }
 
             return waiter;
@@ -136,10 +139,13 @@ internal sealed class GetBatcher(
     {
         lock (_gate)
         {
-            _pausedUntil = pauses ? context.Now + PauseTime : _pausedUntil;
-            while (pauses && _queue.TryDequeue(out Waiter? waiter))
+            if (pauses)
             {
-                waiter.SetResult(false);
+                _pausedUntil = context.Now + PauseTime;
+                while (_queue.TryDequeue(out Waiter? waiter))
+                {
+                    waiter.SetResult(false);
+                }
             }
 
             if (_queue.Count == 0)

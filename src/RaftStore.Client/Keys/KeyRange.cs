@@ -5,7 +5,12 @@ public readonly record struct KeyRange
 {
     private readonly RangeKind _kind;
 
-    private KeyRange(RangeKind kind, ByteSequence start, ByteSequence end) => (_kind, Start, End) = (kind, start, end);
+    private KeyRange(RangeKind kind, ByteSequence start, ByteSequence end)
+    {
+        _kind = kind;
+        Start = start;
+        End = end;
+    }
 
     private enum RangeKind
     {

@@ -31,25 +31,22 @@ internal static class ListStream
         [EnumeratorCancellation] CancellationToken caller
     )
     {
-        (List<StoreEntry> page, long pageBytes, long count, long? revision) = ([], 0, 0, options.Revision);
+        List<StoreEntry> page = [];
+        long pageBytes = 0;
+        long count = 0;
+        long? revision = options.Revision;
         if (history.MomentOf(options.At, revision) is { } at)
         {
             revision = at.Revision
                 ?? (await history.ResolveAsync(at, options.Consistency, caller).ConfigureAwait(false)).Revision;
         }
 
-        (StoreEntry? last, NodeEndpoint? broken) = (null, null);
+        StoreEntry? last = null;
+        NodeEndpoint? broken = null;
         for (int emptyAttempts = 1; ; emptyAttempts++)
         {
-            ApiRequest request = Request(
-                last is null ? range : range.After(last.Key, options.Reverse),
-                options,
-                revision,
-                count
-            ) with
-            {
-                Avoids = broken,
-            };
+            KeyRange rest = last is null ? range : range.After(last.Key, options.Reverse);
+            ApiRequest request = Request(rest, options, revision, count) with { Avoids = broken };
             ApiResponse head = await runner.RunAsync(request, caller).ConfigureAwait(false);
             using StreamReader body = new(head.Stream ?? throw head.ToException());
             revision ??= head.Revision;
@@ -64,12 +61,16 @@ internal static class ListStream
             )
             {
                 missing--;
-                page.Add(last = Parse(text, head));
-                (count, emptyAttempts, pageBytes) = (count + 1, 0, pageBytes + last.Key.Length + last.Value.Length);
+                last = Parse(text, head);
+                page.Add(last);
+                count++;
+                emptyAttempts = 0;
+                pageBytes += last.Key.Length + last.Value.Length;
                 if (page.Count == options.PageSize || pageBytes >= MaxPageBytes)
                 {
                     yield return new ListPage { Revision = revision.Value, Entries = page };
-                    (page, pageBytes) = ([], 0);
+                    page = [];
+                    pageBytes = 0;
                 }
             }
 
@@ -78,14 +79,16 @@ internal static class ListStream
                 break;
             }
 
-            string why = $"{head.Endpoint.Authority} stopped sending after {count} keys";
-            broken =
-                emptyAttempts < MaxEmptyAttempts
-                    ? head.Node
-                    : throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why)
-                    {
-                        Endpoint = head.Endpoint,
-                    };
+            if (emptyAttempts >= MaxEmptyAttempts)
+            {
+                string why = $"{head.Endpoint.Authority} stopped sending after {count} keys";
+                throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why)
+                {
+                    Endpoint = head.Endpoint,
+                };
+            }
+
+            broken = head.Node;
         }
 
         if (page.Count > 0 || count == 0)

@@ -26,8 +26,11 @@ public sealed class TxnBuilder
     private readonly List<TransactionOperation> _failure = [];
     private bool _isElse;
 
-    internal TxnBuilder(IRaftStoreClient client, TxnBuilder? outermost = null) =>
-        (_client, _outermost) = (client, outermost ?? this);
+    internal TxnBuilder(IRaftStoreClient client, TxnBuilder? outermost = null)
+    {
+        _client = client;
+        _outermost = outermost ?? this;
+    }
 
     /// <summary>The lock that must still be held; null for none.</summary>
     public Fence? Fence { get; private set; }

@@ -35,7 +35,8 @@ internal sealed class AttemptTimeoutMonitor
 
     public AttemptTimeoutMonitor(ClientContext context, EndpointSet endpoints, HttpTransport transport)
     {
-        (_context, _endpoints) = (context, endpoints);
+        _context = context;
+        _endpoints = endpoints;
         Prober = new NodeProber(context, endpoints, transport, this);
         _timer = context.CreateTimer(OnTick);
     }
@@ -99,7 +100,8 @@ internal sealed class AttemptTimeoutMonitor
     {
         lock (_running)
         {
-            (_isClosing, _isClosed) = (true, includingCleanup);
+            _isClosing = true;
+            _isClosed = includingCleanup;
             foreach (CallAttempt attempt in _running.Where(attempt => HasEnded(attempt.Call)))
             {
                 _ = ClientRuntime.CancelAsync(attempt);
@@ -178,7 +180,8 @@ internal sealed class AttemptTimeoutMonitor
 
     private bool ShouldMove(CallAttempt attempt)
     {
-        (ApiRequest request, NodeEndpoint node) = (attempt.Call.Request, attempt.Node!);
+        ApiRequest request = attempt.Call.Request;
+        NodeEndpoint node = attempt.Node!;
         if (
             attempt.Call.MustNotRepeat
             || !_endpoints.HasHealthyNode

@@ -16,7 +16,9 @@ internal sealed class CallAttempt : CancellationTokenSource
 
     public CallAttempt(AttemptTimeoutMonitor monitor, ClientCall call, NodeEndpoint? node)
     {
-        (_monitor, Call, Node) = (monitor, call, node);
+        _monitor = monitor;
+        Call = call;
+        Node = node;
         _caller = call.Caller.UnsafeRegister(static attempt => ((CallAttempt)attempt!).Cancel(), this);
     }
 

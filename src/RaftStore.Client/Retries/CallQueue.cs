@@ -55,11 +55,13 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
             int bodyBytes = call.Request.Body.Length;
             if (_waiters.Count == 0 && HasRoomFor(bodyBytes))
             {
-                (_calls, _bodyBytes) = (_calls + 1, _bodyBytes + bodyBytes);
+                _calls++;
+                _bodyBytes += bodyBytes;
                 return new(true);
             }
 
-            _waiters.Enqueue(waiter = new Waiter(bodyBytes));
+            waiter = new Waiter(bodyBytes);
+            _waiters.Enqueue(waiter);
         }
 
         return new(WaitAsync(call, waiter));
@@ -70,17 +72,21 @@ internal sealed class CallQueue(ClientContext context, AttemptTimeoutMonitor mon
     {
         lock (_waiters)
         {
-            (_calls, _bodyBytes) = (_calls - 1, _bodyBytes - call.Request.Body.Length);
+            _calls--;
+            _bodyBytes -= call.Request.Body.Length;
             if (response is not null)
             {
-                (_isMultiplexed, _servedAt, _failure) = (response.IsMultiplexed, context.Now, null);
+                _isMultiplexed = response.IsMultiplexed;
+                _servedAt = context.Now;
+                _failure = null;
             }
 
             while (_waiters.TryPeek(out Waiter? next) && (next.Task.IsCompleted || HasRoomFor(next.BodyBytes)))
             {
                 if (_waiters.Dequeue().TrySetResult(true))
                 {
-                    (_calls, _bodyBytes) = (_calls + 1, _bodyBytes + next.BodyBytes);
+                    _calls++;
+                    _bodyBytes += next.BodyBytes;
                 }
             }
         }

@@ -44,7 +44,11 @@ internal sealed class FailedAttempts
 
         _lastResponse = response;
         MayHaveBeenReceived |= response.Outcome != WriteOutcome.NotApplied;
-        SlowestRefusal = response.Elapsed < SlowestRefusal ? SlowestRefusal : response.Elapsed;
+        if (SlowestRefusal is null || response.Elapsed > SlowestRefusal)
+        {
+            SlowestRefusal = response.Elapsed;
+        }
+
         if (response.Status == 429 && response.RetryAfter() is { } delay && !(RetryAfterThisRound >= delay))
         {
             RetryAfterThisRound = delay;
@@ -77,18 +81,27 @@ internal sealed class FailedAttempts
                         .GroupBy(one => one.Value, one => NameOf(one.Key))
                         .Select(group => $"{string.Join(", ", group)} {group.Key}")
                 );
-        RaftStoreErrorCode code = _last.Response?.Code
-            ?? (
-                _last.Error is InvalidDataException ? RaftStoreErrorCode.ValueTooLarge
-                : _last.TimedOut ? RaftStoreErrorCode.Timeout
-                : RaftStoreErrorCode.Unreachable
-            );
-        return new RaftStoreException(code, call.Outcome, detail, _last.Error)
+        return new RaftStoreException(CodeOf(_last), call.Outcome, detail, _last.Error)
         {
             Detail = detail,
             Endpoint = _lastEndpoint,
             Attempts = call.Attempts,
         };
+    }
+
+    private static RaftStoreErrorCode CodeOf(AttemptResult attempt)
+    {
+        if (attempt.Response?.Code is { } code)
+        {
+            return code;
+        }
+
+        if (attempt.Error is InvalidDataException)
+        {
+            return RaftStoreErrorCode.ValueTooLarge;
+        }
+
+        return attempt.TimedOut ? RaftStoreErrorCode.Timeout : RaftStoreErrorCode.Unreachable;
     }
 
     /// <summary>

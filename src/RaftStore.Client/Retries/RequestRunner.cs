@@ -171,7 +171,8 @@ internal sealed class RequestRunner : IAsyncDisposable
             caller
         );
         using Activity? activity = RaftStoreTelemetry.Start(request);
-        (ApiResponse? response, string? error) = (null, null);
+        ApiResponse? response = null;
+        string? error = null;
         CallQueue? entered = null;
         try
         {
@@ -196,9 +197,10 @@ internal sealed class RequestRunner : IAsyncDisposable
 
                 Restores.Bind(call);
                 bool isDirect = request.OnlyEndpoint is not null;
-                NodeEndpoint node = call.Node = isDirect
+                NodeEndpoint node = isDirect
                     ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true)
                     : next ?? Endpoints.First(request);
+                call.Node = node;
                 CallAttempt attempt = _monitor.Begin(call, isDirect ? null : node, LimitOf(call, retries));
                 call.Attempts++;
                 AttemptResult result = await _transport.SendAsync(node, attempt).ConfigureAwait(false);
@@ -211,16 +213,13 @@ internal sealed class RequestRunner : IAsyncDisposable
                     }
 
                     _credentials.Observe(call, final);
-                    (response, error) = (final, final.IsConclusive ? null : final.Code.ToString());
+                    response = final;
+                    error = final.IsConclusive ? null : final.Code.ToString();
                     return final;
                 }
 
-                next = await RetryAsync(
-                        attempt,
-                        result,
-                        retries ??= new RetrySchedule(_context, Endpoints, _budget, call)
-                    )
-                    .ConfigureAwait(false);
+                retries ??= new RetrySchedule(_context, Endpoints, _budget, call);
+                next = await RetryAsync(attempt, result, retries).ConfigureAwait(false);
             }
         }
         catch (Exception e)
@@ -238,7 +237,11 @@ internal sealed class RequestRunner : IAsyncDisposable
             if (call.SessionWrite is { } write)
             {
                 bool isConfirmed = response is { IsConclusive: true };
-                write.Session.RenewedAt = isConfirmed ? startedAt : write.Session.RenewedAt;
+                if (isConfirmed)
+                {
+                    write.Session.RenewedAt = startedAt;
+                }
+
                 write.Session.End(write, isConfirmed);
             }
 
@@ -535,16 +538,16 @@ internal sealed class RequestRunner : IAsyncDisposable
         switch (result.Response?.Code)
         {
             case RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden:
-                (call.Credentials, retries.HasRefreshedCredentials) = (
-                    _credentials.GetAsync(refused: call.Credentials),
-                    true
-                );
+                call.Credentials = _credentials.GetAsync(refused: call.Credentials);
+                retries.HasRefreshedCredentials = true;
                 failures.ForgetRefusal();
                 return null;
             case RaftStoreErrorCode.SessionExpired when call.SessionWrite is { } write:
                 _sessions.Forget(write.Session);
                 write.Session.End(write, isConfirmed: false);
-                (call.SessionWrite, call.IdempotencyKey, retries.HasReplacedSession) = (null, null, true);
+                call.SessionWrite = null;
+                call.IdempotencyKey = null;
+                retries.HasReplacedSession = true;
                 return null;
             case null when result.Error is InvalidDataException:
                 // The response is too large, and would be just as large from any other node.

@@ -28,12 +28,14 @@ internal sealed class RetryBudget(ClientContext context)
         lock (_gate)
         {
             TimeSpan now = context.Now;
-            (_tokens, _filledAt) = (
-                Math.Min(_tokens + ((now - _filledAt).TotalSeconds * TokensPerSecond), MaxTokens),
-                now
-            );
+            _tokens = Math.Min(_tokens + ((now - _filledAt).TotalSeconds * TokensPerSecond), MaxTokens);
+            _filledAt = now;
             bool hasToken = _tokens >= 1;
-            _tokens -= hasToken ? 1 : 0;
+            if (hasToken)
+            {
+                _tokens--;
+            }
+
             return hasToken;
         }
     }

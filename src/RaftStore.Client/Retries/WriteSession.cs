@@ -42,7 +42,11 @@ internal sealed class WriteSession(long id)
         {
             long ack = Math.Min(_endedUpTo, _confirmedAck + MaxAckStep);
             bool isDue = _endedUpTo == _last || _endedUpTo - _sentAck >= WritesPerAck || _lastInDoubt > _confirmedAck;
-            _sentAck = isDue ? ack : _sentAck;
+            if (isDue)
+            {
+                _sentAck = ack;
+            }
+
             return new SessionWrite(this, ++_last, isDue ? ack : 0);
         }
     }
@@ -55,8 +59,15 @@ internal sealed class WriteSession(long id)
     {
         lock (_endedEarly)
         {
-            _confirmedAck = isConfirmed ? Math.Max(_confirmedAck, write.Ack) : _confirmedAck;
-            _lastInDoubt = isConfirmed ? _lastInDoubt : Math.Max(_lastInDoubt, write.Sequence);
+            if (isConfirmed)
+            {
+                _confirmedAck = Math.Max(_confirmedAck, write.Ack);
+            }
+            else
+            {
+                _lastInDoubt = Math.Max(_lastInDoubt, write.Sequence);
+            }
+
             _endedEarly.Add(write.Sequence);
             while (_endedEarly.Remove(_endedUpTo + 1))
             {

@@ -69,7 +69,10 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     {
         lock (_gate)
         {
-            _current = _current == session ? null : _current;
+            if (_current == session)
+            {
+                _current = null;
+            }
         }
     }
 

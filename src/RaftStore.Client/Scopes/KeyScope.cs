@@ -20,13 +20,23 @@ internal sealed class KeyScope(string prefix)
         key.IsEmpty ? throw new ArgumentException("A key has at least one byte.", nameof(key)) : AddToPrefix(key);
 
     /// <summary>An open end of the range becomes that end of the scope.</summary>
-    public KeyRange Add(KeyRange range) =>
-        range.IsOneKey ? KeyRange.Only(Add(range.Start))
-        : range.IsPrefix ? KeyRange.Prefix(Add(range.Start))
-        : KeyRange.Between(
+    public KeyRange Add(KeyRange range)
+    {
+        if (range.IsOneKey)
+        {
+            return KeyRange.Only(Add(range.Start));
+        }
+
+        if (range.IsPrefix)
+        {
+            return KeyRange.Prefix(Add(range.Start));
+        }
+
+        return KeyRange.Between(
             Add(range.Start.IsEmpty ? "\0" : range.Start),
             range.End.IsEmpty ? _all.End : Add(range.End)
         );
+    }
 
     public TransactionRequest Add(TransactionRequest request) =>
         new(
@@ -82,12 +92,20 @@ internal sealed class KeyScope(string prefix)
         );
 
     private T AddToSelector<T>(T selector)
-        where T : KeySelector
+        where T : KeySelector => Add(RangeOf(selector)).ApplyTo(selector);
+
+    private static KeyRange RangeOf(KeySelector selector)
     {
-        KeyRange range =
-            selector.Key is { } key ? KeyRange.Only(key)
-            : selector.Prefix is { } inner ? KeyRange.Prefix(inner)
-            : KeyRange.Between(selector.Start.GetValueOrDefault(), selector.End.GetValueOrDefault());
-        return Add(range).ApplyTo(selector);
+        if (selector.Key is { } key)
+        {
+            return KeyRange.Only(key);
+        }
+
+        if (selector.Prefix is { } inner)
+        {
+            return KeyRange.Prefix(inner);
+        }
+
+        return KeyRange.Between(selector.Start.GetValueOrDefault(), selector.End.GetValueOrDefault());
     }
 }

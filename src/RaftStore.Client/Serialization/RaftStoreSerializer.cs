@@ -44,14 +44,32 @@ public abstract class RaftStoreSerializer
         }
 
         Type type = Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T);
-        return (T)(
-            type == typeof(string) ? bytes.ToString()
-            : type == typeof(byte[]) ? bytes.ToArray()
-            : type == typeof(ByteSequence) ? bytes
-            : type == typeof(ReadOnlyMemory<byte>) ? bytes.Memory
-            : type == typeof(Memory<byte>) ? new Memory<byte>(bytes.ToArray())
-            : (object)new ArraySegment<byte>(bytes.ToArray())
-        );
+        if (type == typeof(string))
+        {
+            return (T)(object)bytes.ToString();
+        }
+
+        if (type == typeof(byte[]))
+        {
+            return (T)(object)bytes.ToArray();
+        }
+
+        if (type == typeof(ByteSequence))
+        {
+            return (T)(object)bytes;
+        }
+
+        if (type == typeof(ReadOnlyMemory<byte>))
+        {
+            return (T)(object)bytes.Memory;
+        }
+
+        if (type == typeof(Memory<byte>))
+        {
+            return (T)(object)new Memory<byte>(bytes.ToArray());
+        }
+
+        return (T)(object)new ArraySegment<byte>(bytes.ToArray());
     }
 
     /// <summary>Converts a value that is neither text nor bytes. The value may be null.</summary>

@@ -25,7 +25,11 @@ public sealed class KeyChange<T>
     private readonly KeyChange _change;
     private readonly EntryReader<T> _reader;
 
-    internal KeyChange(KeyChange change, EntryReader<T> reader) => (_change, _reader) = (change, reader);
+    internal KeyChange(KeyChange change, EntryReader<T> reader)
+    {
+        _change = change;
+        _reader = reader;
+    }
 
     /// <summary>What happened.</summary>
     public KeyChangeKind Kind => _change.Kind;
@@ -54,8 +58,12 @@ public sealed class StoreView<T> : IReadOnlyDictionary<ByteSequence, Entry<T>>
     private readonly StoreView _view;
     private readonly EntryReader<T> _reader;
 
-    internal StoreView(StoreView view, EntryReader<T> reader) =>
-        (_view, _reader, Changes) = (view, reader, reader.Wrap(view.Changes));
+    internal StoreView(StoreView view, EntryReader<T> reader)
+    {
+        _view = view;
+        _reader = reader;
+        Changes = reader.Wrap(view.Changes);
+    }
 
     /// <inheritdoc cref="StoreView.Revision"/>
     public long Revision => _view.Revision;

@@ -66,12 +66,21 @@ internal sealed class AcceptedTlsStream : SequentialStream
         base.Dispose(disposing);
     }
 
-    private static string Describe(X509Certificate2? certificate) =>
-        certificate is null ? "closed the connection after the TLS handshake, so it may require a client certificate"
-        : PemFiles.DescribeDates(certificate) is { } dates
-            ? $"refused the client certificate {certificate.Subject}, which {dates}"
-        : $"closed the connection after the TLS handshake, so it probably refuses the client certificate {certificate.Subject} from {certificate.Issuer} "
-            + "(the node's log says why)";
+    private static string Describe(X509Certificate2? certificate)
+    {
+        if (certificate is null)
+        {
+            return "closed the connection after the TLS handshake, so it may require a client certificate";
+        }
+
+        if (PemFiles.DescribeDates(certificate) is { } dates)
+        {
+            return $"refused the client certificate {certificate.Subject}, which {dates}";
+        }
+
+        return "closed the connection after the TLS handshake, so it probably refuses the client certificate "
+            + $"{certificate.Subject} from {certificate.Issuer} (the node's log says why)";
+    }
 
     private async Task<ConnectionRejectedException?> ReadVerdictAsync(X509Certificate2? certificate)
     {

@@ -98,15 +98,23 @@ internal sealed record ApiRequest
     /// </summary>
     public CallLane Lane
     {
-        get =>
-            _lane
-            ?? (
-                Wait > TimeSpan.Zero || IsAnonymous || OnlyEndpoint is not null ? CallLane.None
-                : IsWrite ? CallLane.Writes
-                : PrefersLeader ? CallLane.Reads
-                : CallLane.StaleReads
-            );
+        get => _lane ?? DefaultLane();
         init => _lane = value;
+    }
+
+    private CallLane DefaultLane()
+    {
+        if (Wait > TimeSpan.Zero || IsAnonymous || OnlyEndpoint is not null)
+        {
+            return CallLane.None;
+        }
+
+        if (IsWrite)
+        {
+            return CallLane.Writes;
+        }
+
+        return PrefersLeader ? CallLane.Reads : CallLane.StaleReads;
     }
 
     /// <summary>Whether the request is internal to the client. Internal requests are not traced.</summary>

@@ -65,9 +65,12 @@ internal readonly struct AttemptResult
                 };
         }
 
-        return TimedOut ? "did not respond in time"
-            : Error is InvalidDataException ? Error.Message
-            : "closed the connection before it responded";
+        if (TimedOut)
+        {
+            return "did not respond in time";
+        }
+
+        return Error is InvalidDataException ? Error.Message : "closed the connection before it responded";
     }
 
     /// <summary>Whether the error occurred before a connection was established.</summary>
@@ -103,11 +106,25 @@ internal readonly struct AttemptResult
             _ => "does not speak TLS; try http:// instead of https://",
         };
 
-    private static string FaultIn(string message) =>
-        message.Contains("NameMismatch") ? "it is for another host name"
-        : message.Contains("NotTimeValid") ? "it has expired or is not valid yet"
-        : message.Contains("PartialChain") || message.Contains("UntrustedRoot") ? "its CA is unknown"
-        : "it is invalid";
+    private static string FaultIn(string message)
+    {
+        if (message.Contains("NameMismatch"))
+        {
+            return "it is for another host name";
+        }
+
+        if (message.Contains("NotTimeValid"))
+        {
+            return "it has expired or is not valid yet";
+        }
+
+        if (message.Contains("PartialChain") || message.Contains("UntrustedRoot"))
+        {
+            return "its CA is unknown";
+        }
+
+        return "it is invalid";
+    }
 
     private static T? Find<T>(Exception? error)
         where T : Exception => error is null ? null : error as T ?? Find<T>(error.InnerException);

@@ -33,10 +33,12 @@ internal sealed class HttpTransport : IDisposable
 
     public HttpTransport(ClientContext context)
     {
-        (_context, _closed) = (context, _closing.Token);
+        _context = context;
+        _closed = _closing.Token;
         context.Options.Tls ??= PemFiles.Read(context.Options);
         _short = new ConnectionPool(context);
-        _shared.Add(_control = new ConnectionPool(context));
+        _control = new ConnectionPool(context);
+        _shared.Add(_control);
     }
 
     public void Dispose()
@@ -79,11 +81,11 @@ internal sealed class HttpTransport : IDisposable
             }
 
             version = negotiated.Version;
-            content =
-                !request.Body.IsEmpty || (request.IsWrite && version == HttpVersion.Version11)
-                    ? new SendTrackingContent(attempt)
-                    : null;
-            if (content is null)
+            if (!request.Body.IsEmpty || (request.IsWrite && version == HttpVersion.Version11))
+            {
+                content = new SendTrackingContent(attempt);
+            }
+            else
             {
                 attempt.BeginSending();
             }
@@ -96,7 +98,8 @@ internal sealed class HttpTransport : IDisposable
             Stream body = await message.Content.ReadAsStreamAsync(attempt.Token).ConfigureAwait(false);
             if (request.Stream != StreamKind.None && message.StatusCode == HttpStatusCode.OK)
             {
-                (attempt.IsStreaming, attempt.Limit) = (true, TimeSpan.MaxValue);
+                attempt.IsStreaming = true;
+                attempt.Limit = TimeSpan.MaxValue;
                 return new AttemptResult(
                     new ApiResponse(call, node, message, [])
                     {

@@ -60,7 +60,10 @@ internal sealed class HttpVersionNegotiator(ClientContext context, string origin
     {
         lock (_gate)
         {
-            _current = _current == negotiation ? null : _current;
+            if (_current == negotiation)
+            {
+                _current = null;
+            }
         }
     }
 

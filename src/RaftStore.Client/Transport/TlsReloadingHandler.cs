@@ -26,7 +26,9 @@ internal sealed class TlsReloadingHandler : HttpMessageHandler
         Func<SslClientAuthenticationOptions?, HttpMessageHandler> create
     )
     {
-        (_files, _log, _create) = (files, log, create);
+        _files = files;
+        _log = log;
+        _create = create;
         _current = Begin(files.Current(log));
     }
 

@@ -29,7 +29,12 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
         long revision,
         ImmutableSortedDictionary<ByteSequence, StoreEntry> entries,
         IReadOnlyList<KeyChange> changes
-    ) => (Revision, _entries, Changes) = (revision, entries, changes);
+    )
+    {
+        Revision = revision;
+        _entries = entries;
+        Changes = changes;
+    }
 
     /// <summary>The revision that the view shows.</summary>
     public long Revision { get; }

@@ -43,7 +43,8 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
                 {
                     while (await NextAsync(events, head, caller).ConfigureAwait(false) is { } next)
                     {
-                        (hasBegun, from) = (true, next.Revision + 1);
+                        hasBegun = true;
+                        from = next.Revision + 1;
                         if (next.Events is { } changes)
                         {
                             yield return new WatchUpdate
