@@ -185,8 +185,10 @@ public static class RaftStoreBuilderExtensions
             .WithArgs(context => AddArguments(context, cluster.Resource, index))
             .WithHttpHealthCheck("/readyz", endpointName: RaftStoreResource.ClientEndpoint)
             .WithUrlForEndpoint(RaftStoreResource.ClientEndpoint, url =>
-                (url.Url, url.DisplayText) = (url.Url.TrimEnd('/') + "/ui/", "Dashboard")
-            )
+            {
+                url.Url = url.Url.TrimEnd('/') + "/ui/";
+                url.DisplayText = "Dashboard";
+            })
             .WithUrlForEndpoint(RaftStoreResource.PeerEndpoint, url =>
                 url.DisplayLocation = UrlDisplayLocation.DetailsOnly
             )

@@ -93,17 +93,19 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                     linked.Add(changes.Previous);
                     return (replay.Apply(changes), reader.Metadata.LastIncluded);
                 });
-                last = entry.Index > last.Index ? entry : last;
+                if (entry.Index > last.Index)
+                {
+                    last = entry;
+                }
             }
 
             // A file that repairs a gap may span many changes of users. The shorter files that it overlaps know more.
-            foreach (
-                ArchiveFile file in catalog
-                    .Changes.Except(plan)
-                    .Where(file => file.After <= store.Current.Revision && archive.CanRead(file))
-                    .Reverse()
-                    .TakeWhile(file => !point.KeysOnly && file.Revision >= replay.TablesInDoubt?.First)
-            )
+            IEnumerable<ArchiveFile> overlapped = catalog
+                .Changes.Except(plan)
+                .Where(file => file.After <= store.Current.Revision && archive.CanRead(file))
+                .Reverse()
+                .TakeWhile(file => !point.KeysOnly && file.Revision >= replay.TablesInDoubt?.First);
+            foreach (ArchiveFile file in overlapped)
             {
                 Read(file, reader =>
                 {

@@ -59,7 +59,8 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
         config.HttpClientFactory = new S3HttpClientFactory(LoadAuthorities());
         if ((url ?? Variable("AWS_ENDPOINT_URL")) is { } server)
         {
-            (config.ServiceURL, config.AuthenticationRegion) = (server, region);
+            config.ServiceURL = server;
+            config.AuthenticationRegion = region;
         }
         else
         {
@@ -126,17 +127,31 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
     // .NET names the faults of a certificate only in the message.
     private string ExplainTls(Exception cause)
     {
-        string bundle = Variable("AWS_CA_BUNDLE") is { } path
-            ? $"Add that CA to {path} (AWS_CA_BUNDLE)"
-            : "Set AWS_CA_BUNDLE to a PEM file with that CA";
-        return Names("UntrustedRoot") || Names("PartialChain")
-                ? $"the server's certificate is from an unknown CA. {bundle}"
-            : Names("NotTimeValid")
-                ? "the server's certificate has expired, or is not valid yet. Renew it, or correct this machine's clock"
-            : Names("NameMismatch")
-                ? "the server's certificate is for another host name. Use one of its names in the endpoint's URL"
-            : Names("certificate") ? $"the server's certificate was refused. {cause.Message}"
-            : $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}";
+        if (Names("UntrustedRoot") || Names("PartialChain"))
+        {
+            string bundle = Variable("AWS_CA_BUNDLE") is { } path
+                ? $"Add that CA to {path} (AWS_CA_BUNDLE)"
+                : "Set AWS_CA_BUNDLE to a PEM file with that CA";
+            return $"the server's certificate is from an unknown CA. {bundle}";
+        }
+
+        if (Names("NotTimeValid"))
+        {
+            return "the server's certificate has expired, or is not valid yet. "
+                + "Renew it, or correct this machine's clock";
+        }
+
+        if (Names("NameMismatch"))
+        {
+            return "the server's certificate is for another host name. Use one of its names in the endpoint's URL";
+        }
+
+        if (Names("certificate"))
+        {
+            return $"the server's certificate was refused. {cause.Message}";
+        }
+
+        return $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}";
 
         bool Names(string fault) => cause is AuthenticationException && cause.Message.Contains(fault);
     }

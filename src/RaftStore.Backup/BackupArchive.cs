@@ -101,8 +101,12 @@ public sealed class BackupArchive : IDisposable
     /// <param name="target">The archive takes ownership of the target.</param>
     /// <param name="location">The target's name in messages.</param>
     /// <param name="keyFile">The file with the encryption keys; null for no encryption.</param>
-    public BackupArchive(BackupTarget target, string location, string? keyFile) =>
-        (_target, Location, _keys) = (target, location, keyFile is null ? null : BackupKeys.Load(keyFile));
+    public BackupArchive(BackupTarget target, string location, string? keyFile)
+    {
+        _target = target;
+        Location = location;
+        _keys = keyFile is null ? null : BackupKeys.Load(keyFile);
+    }
 
     /// <summary>The target: an absolute path, or <c>s3://BUCKET/PREFIX</c>.</summary>
     public string Location { get; }
@@ -424,11 +428,7 @@ public sealed class BackupArchive : IDisposable
                 Find(backup with { IsVerified = true }, backups, missing);
             }
 
-            long from =
-                _showsDeleted ? 0
-                : known is null ? named.FirstRevision
-                : backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup))?.Revision
-                    ?? named.FirstRevision;
+            long from = FirstRevisionToList(named, backups, isKnown: known is not null);
             SortedSet<ArchiveFile> changes = new(
                 Changes(cluster, from, long.MaxValue).Except(_failed),
                 ArchiveFile.ByName
@@ -448,6 +448,24 @@ public sealed class BackupArchive : IDisposable
                 Missing = [.. missing.Where(newest.Keeps).Order(ArchiveFile.ByName)],
             };
         });
+
+    /// <summary>The revision at which a listing of the files with changes starts.</summary>
+    /// <param name="isKnown">Whether the caller already had a manifest.</param>
+    private long FirstRevisionToList(BackupManifest named, SortedSet<ArchiveFile> backups, bool isKnown)
+    {
+        if (_showsDeleted)
+        {
+            return 0;
+        }
+
+        if (!isKnown)
+        {
+            return named.FirstRevision;
+        }
+
+        ArchiveFile? newest = backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup));
+        return newest?.Revision ?? named.FirstRevision;
+    }
 
     /// <summary>Adds the files that the listing left out, from the newest back to a revision.</summary>
     private void FollowLinks(SortedSet<ArchiveFile> changes, HashSet<ArchiveFile> missing, long from)

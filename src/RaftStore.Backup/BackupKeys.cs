@@ -61,7 +61,8 @@ public sealed class BackupKeys
         byte[] salt = RandomNumberGenerator.GetBytes(SaltBytes);
         using AesGcm cipher = CipherOf(_secrets[0].Bytes, salt, path);
         byte[] chunk = new byte[ChunkBytes + TagBytes];
-        (int count, long number) = (0, 0);
+        int count = 0;
+        long number = 0;
         sink([.. Magic, .. salt]);
         write(bytes =>
         {
@@ -159,7 +160,9 @@ public sealed class BackupKeys
 
         public DecryptedFile(IReadableFile file, AesGcm cipher)
         {
-            (_file, _cipher, _lastNumber) = (file, cipher, (file.LengthBytes - HeaderBytes - 1) / _chunk.Length);
+            _file = file;
+            _cipher = cipher;
+            _lastNumber = (file.LengthBytes - HeaderBytes - 1) / _chunk.Length;
             LengthBytes = (_lastNumber * ChunkBytes) + Load(_lastNumber).Length;
         }
 
@@ -175,12 +178,14 @@ public sealed class BackupKeys
                 _loaded = (-1, 0);
                 long offset = HeaderBytes + (number * _chunk.Length);
                 int count = _file.Read(offset, _chunk) - TagBytes;
-                _loaded =
-                    count >= 0 && TryDecrypt(number, count)
-                        ? (number, count)
-                        : throw new FormatException(
-                            $"The chunk at offset {offset} is not authentic: the file was changed, truncated or renamed."
-                        );
+                if (count < 0 || !TryDecrypt(number, count))
+                {
+                    throw new FormatException(
+                        $"The chunk at offset {offset} is not authentic: the file was changed, truncated or renamed."
+                    );
+                }
+
+                _loaded = (number, count);
             }
 
             return _chunk.AsSpan(0, _loaded.Count);

@@ -124,14 +124,17 @@ public sealed record BackupManifest(ClusterId Cluster)
         };
 
     /// <summary>Moves files from <see cref="Lost"/> to <see cref="Repaired"/>.</summary>
-    public BackupManifest WithRepaired(IReadOnlyCollection<ArchiveFile> files) =>
-        this with
+    public BackupManifest WithRepaired(IReadOnlyCollection<ArchiveFile> files)
+    {
+        ArchiveFile? last = Last is null || files.Contains(Last) ? null : Last;
+        return this with
         {
             Backups = Backups.Except(files),
-            Last = Last is null || files.Contains(Last) ? null : Last,
+            Last = last,
             Lost = Lost.Except(files),
             Repaired = Repaired.Union(files),
         };
+    }
 
     /// <summary>
     /// Adds what a node knew earlier. The manifest has no lock, so a slow node may overwrite it with an older one.
@@ -177,11 +180,12 @@ public sealed record BackupManifest(ClusterId Cluster)
         IReadOnlyList<ArchiveFile> keptIfIntact = retention.Select(
             Backups.Union(Repaired.Where(file => file.After is null))
         );
+        ArchiveFile? last = Last?.Revision >= first ? Last : null;
         return this with
         {
             FirstRevision = first,
             Backups = None.Union(retention.Select(Backups)).Add(verified),
-            Last = Last?.Revision >= first ? Last : null,
+            Last = last,
             Repaired = None.Union(
                 Repaired.Where(file => file.After is null ? keptIfIntact.Contains(file) : file.Revision >= first)
             ),

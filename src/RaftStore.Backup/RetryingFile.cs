@@ -17,7 +17,8 @@ internal sealed class RetryingFile : IReadableFile
     /// </exception>
     public RetryingFile(BackupTarget target, string path)
     {
-        (_target, _path) = (target, path);
+        _target = target;
+        _path = path;
         for (int attempt = 1; _file is null; attempt++)
         {
             try

@@ -63,7 +63,10 @@ public sealed class S3Target : BackupTarget
         Func<string, string?>? environment = null
     )
     {
-        (_bucket, _prefix, _endpoint, _versionAt) = (bucket, prefix, endpoint, versionAt);
+        _bucket = bucket;
+        _prefix = prefix;
+        _endpoint = endpoint;
+        _versionAt = versionAt;
         _aws = new AwsConnection(environment ?? Environment.GetEnvironmentVariable, cancellation);
     }
 
@@ -187,10 +190,8 @@ public sealed class S3Target : BackupTarget
         {
             ListVersionsResponse page = Send(token => Client.ListVersionsAsync(request, token));
             yield return page;
-            (request.KeyMarker, request.VersionIdMarker) = (
-                page.IsTruncated == true ? page.NextKeyMarker : null,
-                page.NextVersionIdMarker
-            );
+            request.KeyMarker = page.IsTruncated == true ? page.NextKeyMarker : null;
+            request.VersionIdMarker = page.NextVersionIdMarker;
         } while (!string.IsNullOrEmpty(request.KeyMarker));
     }
 
@@ -335,15 +336,13 @@ public sealed class S3Target : BackupTarget
 
         public S3Download(S3Target target, string key, string? version)
         {
-            (_target, _request) = (
-                target,
-                new GetObjectRequest
-                {
-                    BucketName = target._bucket,
-                    Key = key,
-                    VersionId = version,
-                }
-            );
+            _target = target;
+            _request = new GetObjectRequest
+            {
+                BucketName = target._bucket,
+                Key = key,
+                VersionId = version,
+            };
             try
             {
                 // The length and the first bytes come from one response, so they belong together even if the object is

@@ -18,7 +18,11 @@ internal sealed class WebIdentityCredentials : RefreshingAWSCredentials
     private readonly AwsConnection _aws;
 
     // Credentials last at least 15 minutes, so they are used for 10 minutes or more before they are renewed.
-    private WebIdentityCredentials(AwsConnection aws) => (_aws, PreemptExpiryTime) = (aws, TimeSpan.FromMinutes(5));
+    private WebIdentityCredentials(AwsConnection aws)
+    {
+        _aws = aws;
+        PreemptExpiryTime = TimeSpan.FromMinutes(5);
+    }
 
     /// <summary>
     /// Null unless the variables ask for a web identity. An access key takes precedence, as in the SDK.

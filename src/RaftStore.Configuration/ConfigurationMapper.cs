@@ -51,11 +51,9 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
         }
 
         Dictionary<string, string?> values = new(view.Count, StringComparer.OrdinalIgnoreCase);
-        foreach (
-            string name in _documentKeys
-                .Where(parsed.ContainsKey)
-                .Concat(parsed.Keys.Except(_documentKeys).Order(StringComparer.Ordinal))
-        )
+        IEnumerable<string> documents = _documentKeys.Where(parsed.ContainsKey);
+        IEnumerable<string> sections = parsed.Keys.Except(_documentKeys).Order(StringComparer.Ordinal);
+        foreach (string name in documents.Concat(sections))
         {
             string section = name.Length == 0 || _documentKeys.Contains(name) ? "" : name.Replace('/', ':') + ':';
             foreach ((string path, string? value) in parsed[name].Values)
@@ -69,7 +67,8 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
             values[path] = entry.Value.ToString();
         }
 
-        (_parsed, _previous) = (parsed, view);
+        _parsed = parsed;
+        _previous = view;
         return values;
     }
 
@@ -112,9 +111,17 @@ internal sealed class ConfigurationMapper(string prefix, RaftStoreConfigurationO
     {
         try
         {
-            return !IsNew(entry) ? last
-                : Utf8.IsValid(entry.Value.Span) ? new ParsedJson(entry.Value.ToString())
-                : throw new FormatException("Use UTF-8.");
+            if (!IsNew(entry))
+            {
+                return last;
+            }
+
+            if (!Utf8.IsValid(entry.Value.Span))
+            {
+                throw new FormatException("Use UTF-8.");
+            }
+
+            return new ParsedJson(entry.Value.ToString());
         }
         catch (Exception e) when (e is JsonException or FormatException or InvalidOperationException)
         {

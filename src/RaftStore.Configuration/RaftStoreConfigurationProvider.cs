@@ -48,7 +48,9 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         RaftStoreClientOptions clientOptions
     )
     {
-        (_prefix, _isOptional, _clientOptions) = (prefix, options.Optional, clientOptions);
+        _prefix = prefix;
+        _isOptional = options.Optional;
+        _clientOptions = clientOptions;
         _file = options.LastGoodCopyPath is { } path ? new ConfigurationCacheFile(path, prefix, clientOptions) : null;
         _log = (clientOptions.LoggerFactory ??= HostLog).CreateLogger(DeferredLogger.Category);
         _mapper = new ConfigurationMapper(prefix, options, _log);
@@ -104,12 +106,15 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private static Channel<T> NewestOnly<T>() =>
         Channel.CreateBounded<T>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
-    private static string KindOf(Exception e) =>
-        e is RaftStoreException failure
-            ? failure.IsTransient
-                ? "outage"
-                : failure.Code.ToString()
-            : e.GetType().Name;
+    private static string KindOf(Exception e)
+    {
+        if (e is not RaftStoreException failure)
+        {
+            return e.GetType().Name;
+        }
+
+        return failure.IsTransient ? "outage" : failure.Code.ToString();
+    }
 
     private void Stop()
     {
@@ -123,7 +128,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         lock (_publishing)
         {
             // Microsoft.FeatureManagement reads Data by reflection, and keeps the dictionary until the next reload.
-            (_snapshot, Data) = (snapshot, snapshot.Values);
+            _snapshot = snapshot;
+            Data = snapshot.Values;
         }
     }
 
@@ -141,9 +147,11 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             if (TryStartWithoutStore(copy, e))
             {
                 // From here on, only the copy's cluster or a restore of it may replace the copy's values.
-                _clientOptions.LastSeenCluster = copy is { Values.Count: > 0 }
-                    ? copy.Cluster
-                    : _clientOptions.LastSeenCluster;
+                if (copy is { Values.Count: > 0 })
+                {
+                    _clientOptions.LastSeenCluster = copy.Cluster;
+                }
+
                 await FollowAsync(copy: null, KindOf(e)).ConfigureAwait(false);
             }
         }

@@ -121,9 +121,8 @@ internal sealed class QueueClient(
         {
             while (true)
             {
-                IReadOnlyList<StoreEntry> entries = (
-                    await client.ListAsync(queue, caller).ConfigureAwait(false)
-                ).Entries;
+                ListResult listed = await client.ListAsync(queue, caller).ConfigureAwait(false);
+                IReadOnlyList<StoreEntry> entries = listed.Entries;
                 StoreEntry? writer = entries.Where(reader.ConflictsWith).MinBy(QueueRule.PositionOf);
                 long position = writer is null ? long.MaxValue : QueueRule.PositionOf(writer);
                 bool isFree = !entries.Any(entry => rule.IsAhead(entry, position));
@@ -133,10 +132,14 @@ internal sealed class QueueClient(
                 }
 
                 // The conditions keep both the position and isFree true until the put.
-                TxnBuilder txn =
-                    writer is not null ? client.Txn().IfExists(writer.Key)
-                    : isFree ? client.Txn().IfAbsent(reader.Conflicts).IfAbsent(rule.Conflicts)
-                    : client.Txn().IfAbsent(reader.Conflicts);
+                TxnBuilder txn = writer is null
+                    ? client.Txn().IfAbsent(reader.Conflicts)
+                    : client.Txn().IfExists(writer.Key);
+                if (writer is null && isFree)
+                {
+                    txn = txn.IfAbsent(rule.Conflicts);
+                }
+
                 ByteSequence value = writer is null ? "" : position.ToString(CultureInfo.InvariantCulture);
 
                 // The put is never cancelled, or it could arrive after the deletion that undoes it.
@@ -148,7 +151,12 @@ internal sealed class QueueClient(
                         || await WaitAsync(rule, key, joined.Revision, claim, expiry, caller).ConfigureAwait(false);
                     isUpgraded = isAdmitted && !claim.Lost.IsCancellationRequested;
                     bool hasTimedOut = expiry.IsCancellationRequested && !claim.Lost.IsCancellationRequested;
-                    return isUpgraded || hasTimedOut ? isUpgraded : throw ReadLockLost();
+                    if (!isUpgraded && !hasTimedOut)
+                    {
+                        throw ReadLockLost();
+                    }
+
+                    return isUpgraded;
                 }
             }
         }

@@ -48,17 +48,28 @@ public sealed class RaftStoreDistributedLockOptions
     public TimeProvider? TimeProvider { get; set; }
 
     /// <summary>Describes the first invalid option; null if all are valid.</summary>
-    internal string? FindError()
+    internal string? FindError() =>
+        DescribeInvalidOption() is { } error ? $"{nameof(RaftStoreDistributedLockOptions)}.{error}." : null;
+
+    private string? DescribeInvalidOption()
     {
-        string? error =
-            KeyPrefix is null || !LockNames.IsValidText(KeyPrefix, MaxPrefixBytes)
-                ? $"{nameof(KeyPrefix)} must have at most {MaxPrefixBytes} bytes of UTF-8, no zero byte, and no segment '.' or '..'"
-            : Ttl < TimeSpan.FromSeconds(1) || Ttl > TimeSpan.FromDays(1)
-                ? $"{nameof(Ttl)} is {Ttl}, but must be between a second and a day"
-            : Encoding.UTF8.GetByteCount(Owner ?? "") > MaxOwnerBytes
-                ? $"{nameof(Owner)} must have at most {MaxOwnerBytes} bytes of UTF-8"
-            : null;
-        return error is null ? null : $"{nameof(RaftStoreDistributedLockOptions)}.{error}.";
+        if (KeyPrefix is null || !LockNames.IsValidText(KeyPrefix, MaxPrefixBytes))
+        {
+            return $"{nameof(KeyPrefix)} must have at most {MaxPrefixBytes} bytes of UTF-8, no zero byte, "
+                + "and no segment '.' or '..'";
+        }
+
+        if (Ttl < TimeSpan.FromSeconds(1) || Ttl > TimeSpan.FromDays(1))
+        {
+            return $"{nameof(Ttl)} is {Ttl}, but must be between a second and a day";
+        }
+
+        if (Encoding.UTF8.GetByteCount(Owner ?? "") > MaxOwnerBytes)
+        {
+            return $"{nameof(Owner)} must have at most {MaxOwnerBytes} bytes of UTF-8";
+        }
+
+        return null;
     }
 
     internal sealed class OptionsValidator(IServiceProvider services)

@@ -170,11 +170,21 @@ internal static class EtcdJson
             ref Utf8JsonReader reader,
             Type typeToConvert,
             JsonSerializerOptions options
-        ) =>
-            reader.TryGetBytesFromBase64(out byte[]? bytes) ? bytes
-            : reader.GetString()!.Replace('+', '-').Replace('/', '_') is var text && Base64Url.IsValid(text)
-                ? Base64Url.DecodeFromChars(text)
-            : throw new JsonException();
+        )
+        {
+            if (reader.TryGetBytesFromBase64(out byte[]? bytes))
+            {
+                return bytes;
+            }
+
+            string text = reader.GetString()!.Replace('+', '-').Replace('/', '_');
+            if (!Base64Url.IsValid(text))
+            {
+                throw new JsonException();
+            }
+
+            return Base64Url.DecodeFromChars(text);
+        }
 
         public override void Write(Utf8JsonWriter writer, ReadOnlyMemory<byte> value, JsonSerializerOptions options) =>
             writer.WriteBase64StringValue(value.Span);

@@ -192,7 +192,8 @@ internal static class EtcdMarshaller<T>
                 int length = Math.Min(rest.Length, span.Length - filled);
                 rest[..length].CopyTo(span[filled..]);
                 rest = rest[length..];
-                (filled, leftBytes) = (filled + length, leftBytes - length);
+                filled += length;
+                leftBytes -= length;
             }
         }
 

@@ -16,8 +16,15 @@ internal static class ETags
     /// The mod revision that a conditional write expects. A missing ETag converts to 0, which means that the key must
     /// not exist. A non-numeric ETag never matches.
     /// </summary>
-    public static long ToRevision(string? etag) =>
-        string.IsNullOrEmpty(etag) ? 0
-        : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision
-        : Unreachable;
+    public static long ToRevision(string? etag)
+    {
+        if (string.IsNullOrEmpty(etag))
+        {
+            return 0;
+        }
+
+        return long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+            ? revision
+            : Unreachable;
+    }
 }

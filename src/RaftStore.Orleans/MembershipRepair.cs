@@ -71,8 +71,11 @@ internal sealed class MembershipRepair(IRaftStoreClient client, Keyspace keys, K
     {
         lock (_gate)
         {
-            _seen =
-                _seen is null || (_seen.Cluster == table.Cluster && _seen.Revision <= table.Revision) ? table : _seen;
+            if (_seen is null || (_seen.Cluster == table.Cluster && _seen.Revision <= table.Revision))
+            {
+                _seen = table;
+            }
+
             return _seen.Cluster == table.Cluster;
         }
     }

@@ -63,12 +63,10 @@ internal static class ProviderConfigSection
     public static Action<RaftStoreProviderOptions> Read(IConfigurationSection section, params string[] otherSettings)
     {
         string[] known = ["ProviderType", nameof(RaftStoreProviderOptions.KeyPrefix), ServiceKey, .. otherSettings];
-        if (
-            section
-                .GetChildren()
-                .FirstOrDefault(setting => !known.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is
-            { } unknown
-        )
+        IConfigurationSection? unknown = section
+            .GetChildren()
+            .FirstOrDefault(setting => !known.Contains(setting.Key, StringComparer.OrdinalIgnoreCase));
+        if (unknown is not null)
         {
             throw new OrleansConfigurationException(
                 $"{unknown.Path} is not a setting of RaftStore's provider. Its settings are {string.Join(", ", known)}."
@@ -78,7 +76,10 @@ internal static class ProviderConfigSection
         return options =>
         {
             options.KeyPrefix = section[nameof(options.KeyPrefix)] ?? options.KeyPrefix;
-            options.ClientKey = section[ServiceKey] is { Length: > 0 } key ? key : options.ClientKey;
+            if (section[ServiceKey] is { Length: > 0 } key)
+            {
+                options.ClientKey = key;
+            }
         };
     }
 }

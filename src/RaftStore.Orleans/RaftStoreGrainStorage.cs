@@ -45,7 +45,8 @@ internal sealed class RaftStoreGrainStorage(
         // Set the ETag only after the state has been deserialized. If the ETag were set first, a grain that failed to
         // read its state could overwrite that state.
         grainState.State = RunSerializer(key, () => serializer.Deserialize<T>(stored.Value.Memory));
-        (grainState.ETag, grainState.RecordExists) = (ETags.Of(stored.ModRevision), true);
+        grainState.ETag = ETags.Of(stored.ModRevision);
+        grainState.RecordExists = true;
     }
 
     public async Task WriteStateAsync<T>(
@@ -64,7 +65,8 @@ internal sealed class RaftStoreGrainStorage(
             throw Conflict(key, put.CurrentModRevision, grainState.ETag);
         }
 
-        (grainState.ETag, grainState.RecordExists) = (ETags.Of(put.Revision), true);
+        grainState.ETag = ETags.Of(put.Revision);
+        grainState.RecordExists = true;
     }
 
     public async Task ClearStateAsync<T>(
@@ -119,10 +121,10 @@ internal sealed class RaftStoreGrainStorage(
             currentEtag: etag
         );
 
-    private void Reset<T>(IGrainState<T> grainState) =>
-        (grainState.State, grainState.ETag, grainState.RecordExists) = (
-            activators.GetActivator<T>().Create(),
-            null,
-            false
-        );
+    private void Reset<T>(IGrainState<T> grainState)
+    {
+        grainState.State = activators.GetActivator<T>().Create();
+        grainState.ETag = null;
+        grainState.RecordExists = false;
+    }
 }

@@ -29,7 +29,9 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
         _client = client;
         _clusters = keys["clusters"][cluster.ServiceId];
         _table = _clusters[cluster.ClusterId];
-        (_version, _silos, _heartbeats) = (_table.Key("version"), _table["silos"], _table["heartbeats"]);
+        _version = _table.Key("version");
+        _silos = _table["silos"];
+        _heartbeats = _table["heartbeats"];
     }
 
     public async Task InitializeMembershipTableAsync(

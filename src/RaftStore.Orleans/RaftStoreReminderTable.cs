@@ -30,7 +30,8 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
     /// </summary>
     public Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
-        (ByteSequence from, ByteSequence to) = (KeysOf(begin).All.End, KeysOf(end).All.End);
+        ByteSequence from = KeysOf(begin).All.End;
+        ByteSequence to = KeysOf(end).All.End;
         return ListAsync(
             begin < end
                 ? [KeyRange.Between(from, to)]

@@ -48,7 +48,8 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
 
     private RaftStoreTestCluster(RaftStoreTestClusterOptions options)
     {
-        (_hasUsers, _requiresCertificates) = (options.UseAuthentication, options.RequireClientCertificates);
+        _hasUsers = options.UseAuthentication;
+        _requiresCertificates = options.RequireClientCertificates;
         Certificates = options.UseTls || _requiresCertificates ? new RaftStoreTestCertificates() : null;
     }
 
@@ -172,7 +173,8 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
             && options.CertificateFile == certificate
         )
         {
-            (options.User, options.Password) = (Root, RootPassword);
+            options.User = Root;
+            options.Password = RootPassword;
         }
 
         lock (_gate)

@@ -36,21 +36,17 @@ public sealed class RaftStoreTestNode
         Dictionary<string, string> flags = new(options.Flags);
         if (cluster.Certificates is { } files)
         {
-            (flags["tls-cert"], flags["tls-key"], flags["tls-client-ca"]) = (
-                files.NodeFile,
-                files.NodeFile,
-                files.CaFile
-            );
+            flags["tls-cert"] = files.NodeFile;
+            flags["tls-key"] = files.NodeFile;
+            flags["tls-client-ca"] = files.CaFile;
             flags["tls-client-auth"] = options.RequireClientCertificates ? "required" : "optional";
         }
 
         string scheme = flags.ContainsKey("tls-cert") ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
-        (_cluster, _clientAddress, Name, Endpoint) = (
-            cluster,
-            clientAddress,
-            name,
-            new Uri($"{scheme}://{clientAddress}")
-        );
+        _cluster = cluster;
+        _clientAddress = clientAddress;
+        Name = name;
+        Endpoint = new Uri($"{scheme}://{clientAddress}");
         _options = new RaftStoreServerOptions
         {
             Name = name,

@@ -42,7 +42,9 @@ internal sealed class BoltReader
     /// <param name="progress">Receives the length of each page that was read.</param>
     public BoltReader(IReadableFile file, string path, Action<int>? progress)
     {
-        (_file, _path, _progress) = (file, path, progress);
+        _file = file;
+        _path = path;
+        _progress = progress;
         byte[] first = ReadMeta(0);
         _pageBytes = BinaryPrimitives.ReadInt32LittleEndian(first.AsSpan(8));
         if (_pageBytes is < 512 or > 64 << 10 || !BitOperations.IsPow2(_pageBytes))
@@ -51,9 +53,11 @@ internal sealed class BoltReader
         }
 
         byte[] second = ReadMeta(_pageBytes);
-        (byte[] meta, int at) =
-            NumberAt(second, 48) > NumberAt(first, 48) ? (second, _pageBytes + HeaderBytes) : (first, HeaderBytes);
-        (_root, _pageCount) = ((NumberAt(meta, 16), at + 16), NumberAt(meta, 40));
+        bool isSecondNewer = NumberAt(second, 48) > NumberAt(first, 48);
+        byte[] meta = isSecondNewer ? second : first;
+        int at = isSecondNewer ? _pageBytes + HeaderBytes : HeaderBytes;
+        _root = (NumberAt(meta, 16), at + 16);
+        _pageCount = NumberAt(meta, 40);
         if (_pageCount < 0 || _pageCount > file.LengthBytes / _pageBytes)
         {
             throw Damaged(file.LengthBytes, $"it ends here, but should have {_pageCount} pages of {_pageBytes} bytes");
@@ -68,13 +72,16 @@ internal sealed class BoltReader
     public bool VisitBackwards(string bucket, BoltVisitor visitor)
     {
         byte[] name = Encoding.ASCII.GetBytes(bucket);
-        (byte[]? found, long at) = (null, 0);
-        (_pagesLeft, _lastKeyBytes) = (_pageCount, 0);
+        byte[]? found = null;
+        long at = 0;
+        _pagesLeft = _pageCount;
+        _lastKeyBytes = 0;
         VisitPage(_root.Page, _root.At, depth: 0, holdsBuckets: true, (key, value) =>
         {
             if (key.SequenceEqual(name))
             {
-                (found, at) = (value.ToArray(), _valueAt);
+                found = value.ToArray();
+                at = _valueAt;
             }
         });
         if (found is null)
@@ -83,7 +90,8 @@ internal sealed class BoltReader
         }
 
         _lastKeyBytes = 0;
-        if (found.Length >= BucketBytes && NumberAt(found, 0) is not 0 and long root)
+        long root = found.Length >= BucketBytes ? NumberAt(found, 0) : 0;
+        if (root != 0)
         {
             VisitPage(root, at, depth: 0, holdsBuckets: false, visitor);
         }
@@ -168,10 +176,8 @@ internal sealed class BoltReader
 
     private void VisitNode(ReadOnlySpan<byte> node, long at, int depth, bool holdsBuckets, BoltVisitor visitor)
     {
-        (int kind, int count) = (
-            BinaryPrimitives.ReadUInt16LittleEndian(node[8..]),
-            BinaryPrimitives.ReadUInt16LittleEndian(node[10..])
-        );
+        int kind = BinaryPrimitives.ReadUInt16LittleEndian(node[8..]);
+        int count = BinaryPrimitives.ReadUInt16LittleEndian(node[10..]);
         int tableBytes = HeaderBytes + (count * ElementBytes);
         if (kind is not (Branch or Leaf) || tableBytes > node.Length || (kind == Branch && count == 0))
         {
@@ -189,11 +195,9 @@ internal sealed class BoltReader
                 continue;
             }
 
-            (long keyAt, long keyBytes, long valueBytes) = (
-                element + LengthAt(node, element + 4),
-                LengthAt(node, element + 8),
-                LengthAt(node, element + 12)
-            );
+            long keyAt = element + LengthAt(node, element + 4);
+            long keyBytes = LengthAt(node, element + 8);
+            long valueBytes = LengthAt(node, element + 12);
             if (
                 LengthAt(node, element) != (holdsBuckets ? 1 : 0)
                 || keyBytes == 0
@@ -204,7 +208,8 @@ internal sealed class BoltReader
                 throw Damaged(at + element, "an element has a wrong kind, position or length");
             }
 
-            (end, _valueAt) = (keyAt, at + keyAt + keyBytes);
+            end = keyAt;
+            _valueAt = at + keyAt + keyBytes;
             Visit(
                 node.Slice((int)keyAt, (int)keyBytes),
                 node.Slice((int)(keyAt + keyBytes), (int)valueBytes),
@@ -221,7 +226,12 @@ internal sealed class BoltReader
             throw Damaged(at, "its keys are not in order");
         }
 
-        (_lastKey, _lastKeyBytes) = (_lastKey.Length < key.Length ? new byte[key.Length] : _lastKey, key.Length);
+        if (_lastKey.Length < key.Length)
+        {
+            _lastKey = new byte[key.Length];
+        }
+
+        _lastKeyBytes = key.Length;
         key.CopyTo(_lastKey);
         try
         {

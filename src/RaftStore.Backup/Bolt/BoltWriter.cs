@@ -87,7 +87,8 @@ internal sealed class BoltWriter
         while (_children.Count > 1)
         {
             // Spread the children evenly, because bbolt needs at least two in each branch.
-            (List<(byte[] FirstKey, long Page)> level, _children) = (_children, []);
+            List<(byte[] FirstKey, long Page)> level = _children;
+            _children = [];
             long branches = (level.Count + MaxChildren - 1) / MaxChildren;
             for (int i = 0; i < level.Count; i++)
             {
@@ -134,7 +135,8 @@ internal sealed class BoltWriter
         BinaryPrimitives.WriteUInt16LittleEndian(table[8..], kind);
         BinaryPrimitives.WriteUInt16LittleEndian(table[10..], (ushort)_elements.Count);
         BinaryPrimitives.WriteInt32LittleEndian(table[12..], pages - 1);
-        (int elementAt, int keyAt) = (HeaderBytes, tableBytes);
+        int elementAt = HeaderBytes;
+        int keyAt = tableBytes;
         foreach ((int keyBytes, long valueBytesOrChild) in _elements)
         {
             Span<byte> element = table[elementAt..];
@@ -151,10 +153,8 @@ internal sealed class BoltWriter
 
             BinaryPrimitives.WriteInt32LittleEndian(element, keyAt - elementAt);
             BinaryPrimitives.WriteInt32LittleEndian(element[4..], keyBytes);
-            (elementAt, keyAt) = (
-                elementAt + ElementBytes,
-                keyAt + keyBytes + (kind == Branch ? 0 : (int)valueBytesOrChild)
-            );
+            elementAt += ElementBytes;
+            keyAt += keyBytes + (kind == Branch ? 0 : (int)valueBytesOrChild);
         }
 
         _sink(table);

@@ -166,13 +166,18 @@ public static class EtcdAuthBuckets
         List<AuthRecord> narrowed
     )
     {
-        (string name, List<KeyPermission?> permissions) = ("", []);
+        string name = "";
+        List<KeyPermission?> permissions = [];
         for (ProtobufReader role = new(value); role.Next(); )
         {
-            name = role.Field == 1 ? role.Text : name;
-            if (role.Field == 2)
+            switch (role.Field)
             {
-                permissions.Add(ReadPermission(role.Bytes).ToKeyPermission());
+                case 1:
+                    name = role.Text;
+                    break;
+                case 2:
+                    permissions.Add(ReadPermission(role.Bytes).ToKeyPermission());
+                    break;
             }
         }
 
@@ -202,30 +207,40 @@ public static class EtcdAuthBuckets
 
     private static void ReadUser(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, StateImporter state)
     {
-        (string name, string hash, List<string> roles, bool hasNoPassword) = ("", "", [], false);
+        string name = "";
+        string hash = "";
+        List<string> roles = [];
+        bool hasNoPassword = false;
         for (ProtobufReader user = new(value); user.Next(); )
         {
-            name = user.Field == 1 ? user.Text : name;
-            hash = user.Field == 2 ? Encoding.Latin1.GetString(user.Bytes) : hash;
-            if (user.Field == 3)
+            switch (user.Field)
             {
-                roles.Add(user.Text);
-            }
+                case 1:
+                    name = user.Text;
+                    break;
+                case 2:
+                    hash = Encoding.Latin1.GetString(user.Bytes);
+                    break;
+                case 3:
+                    roles.Add(user.Text);
+                    break;
+                case 4:
+                    for (ProtobufReader options = new(user.Bytes); options.Next(); )
+                    {
+                        if (options.Field == 1)
+                        {
+                            hasNoPassword = options.Number != 0;
+                        }
+                    }
 
-            for (ProtobufReader options = new(user.Field == 4 ? user.Bytes : []); options.Next(); )
-            {
-                hasNoPassword = options.Field == 1 ? options.Number != 0 : hasNoPassword;
+                    break;
             }
         }
 
-        state.AddUser(
-            CheckName(key, name),
-            hasNoPassword ? ""
-                : Bcrypt.IsUsable(hash) ? hash
-                : AuthAccount.LockedSecret,
-            roles
-        );
+        state.AddUser(CheckName(key, name), hasNoPassword ? "" : SecretOf(hash), roles);
     }
+
+    private static string SecretOf(string hash) => Bcrypt.IsUsable(hash) ? hash : AuthAccount.LockedSecret;
 
     private static string CheckName(ReadOnlySpan<byte> key, string name) =>
         key.SequenceEqual(Utf8(name))

@@ -34,12 +34,22 @@ public readonly record struct EtcdPermission(long Type, ReadOnlyMemory<byte> Key
     /// </returns>
     public KeyPermission? ToKeyPermission()
     {
-        KeyRange keys =
-            RangeEnd.IsEmpty ? KeyRange.Only(Key)
-            : RangeEnd.Span is [0] ? KeyRange.From(Key)
-            : KeyRange.Between(Key, RangeEnd);
-        return Type is < 0 or > 2 || Key.IsEmpty || keys.IsEmpty
-            ? null
-            : new KeyPermission(keys, (KeyAccess)(Type + 1));
+        KeyRange keys = ToKeyRange();
+        if (Type is < 0 or > 2 || Key.IsEmpty || keys.IsEmpty)
+        {
+            return null;
+        }
+
+        return new KeyPermission(keys, (KeyAccess)(Type + 1));
+    }
+
+    private KeyRange ToKeyRange()
+    {
+        if (RangeEnd.IsEmpty)
+        {
+            return KeyRange.Only(Key);
+        }
+
+        return RangeEnd.Span is [0] ? KeyRange.From(Key) : KeyRange.Between(Key, RangeEnd);
     }
 }

@@ -170,10 +170,19 @@ public sealed record EtcdSnapshot(
 
     private static void ReadLease(ReadOnlySpan<byte> value, StateImporter state)
     {
-        (long id, long seconds) = (0, 0);
+        long id = 0;
+        long seconds = 0;
         for (ProtobufReader lease = new(value); lease.Next(); )
         {
-            (id, seconds) = (lease.Field == 1 ? lease.Number : id, lease.Field == 2 ? lease.Number : seconds);
+            switch (lease.Field)
+            {
+                case 1:
+                    id = lease.Number;
+                    break;
+                case 2:
+                    seconds = lease.Number;
+                    break;
+            }
         }
 
         // etcd too raises a short time to live to its minimum when it loads a lease.
@@ -218,17 +227,35 @@ public sealed record EtcdSnapshot(
                 return;
             }
 
-            ReadOnlySpan<byte> key = [],
-                value = [];
-            (long created, long modified, long version, long lease) = (0, 0, 0, 0);
+            ReadOnlySpan<byte> key = [];
+            ReadOnlySpan<byte> value = [];
+            long created = 0;
+            long modified = 0;
+            long version = 0;
+            long lease = 0;
             for (ProtobufReader item = new(record); item.Next(); )
             {
-                key = item.Field == 1 ? item.Bytes : key;
-                created = item.Field == 2 ? item.Number : created;
-                modified = item.Field == 3 ? item.Number : modified;
-                version = item.Field == 4 ? item.Number : version;
-                value = item.Field == 5 ? item.Bytes : value;
-                lease = item.Field == 6 ? item.Number : lease;
+                switch (item.Field)
+                {
+                    case 1:
+                        key = item.Bytes;
+                        break;
+                    case 2:
+                        created = item.Number;
+                        break;
+                    case 3:
+                        modified = item.Number;
+                        break;
+                    case 4:
+                        version = item.Number;
+                        break;
+                    case 5:
+                        value = item.Bytes;
+                        break;
+                    case 6:
+                        lease = item.Number;
+                        break;
+                }
             }
 
             if (!isTombstone && modified != revision)
@@ -258,10 +285,12 @@ public sealed record EtcdSnapshot(
                 change.Length == EtcdSnapshotWriter.RevisionKeyBytes && change[sizeof(long)] == '_'
                     ? BinaryPrimitives.ReadInt64BigEndian(change)
                     : -1;
-            Revision =
-                revision >= 0
-                    ? Math.Max(Revision, revision)
-                    : throw new FormatException("a record has no valid revision");
+            if (revision < 0)
+            {
+                throw new FormatException("a record has no valid revision");
+            }
+
+            Revision = Math.Max(Revision, revision);
             return revision;
         }
     }

@@ -48,7 +48,8 @@ public static class EtcdSnapshotWriter
     )
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        (ArrayBufferWriter<byte> piece, ArrayBufferWriter<byte> spare) = (new(), new());
+        ArrayBufferWriter<byte> piece = new();
+        ArrayBufferWriter<byte> spare = new();
         using IEnumerator<object?> steps = Write(captured, cluster, bytes => piece.Write(bytes)).GetEnumerator();
         Task hashing = Task.CompletedTask;
         try
@@ -67,7 +68,9 @@ public static class EtcdSnapshotWriter
                 await hashing;
                 hashing = Offload.RunAsync(() => hash.AppendData(filled.Span));
                 await send(filled);
-                (piece, spare) = (spare, piece);
+                ArrayBufferWriter<byte> sent = piece;
+                piece = spare;
+                spare = sent;
             }
         }
         finally
@@ -115,10 +118,12 @@ public static class EtcdSnapshotWriter
         bool withValues
     )
     {
-        (long revision, long position) = (0, 0);
+        long revision = 0;
+        long position = 0;
         ItemVisitor addKey = (in KvItemSpan item) =>
         {
-            (revision, position) = (item.ModRevision, item.ModRevision == revision ? position + 1 : 0);
+            position = item.ModRevision == revision ? position + 1 : 0;
+            revision = item.ModRevision;
             AddKey(bolt, item, position, withValues);
             return true;
         };

@@ -37,7 +37,11 @@ public static class Protobuf
             .Write(2, item.CreateRevision)
             .Write(3, item.ModRevision)
             .Write(4, item.Version);
-        target = item.ValueLength == 0 ? target : target.WriteLength(5, item.ValueLength);
+        if (item.ValueLength != 0)
+        {
+            target = target.WriteLength(5, item.ValueLength);
+        }
+
         item.CopyValueTo(target);
         target[item.ValueLength..].Write(6, item.Lease);
     }
@@ -49,7 +53,11 @@ public static class Protobuf
     /// <inheritdoc cref="Write(Span{byte}, int, long)"/>
     public static Span<byte> Write(this Span<byte> target, int field, scoped ReadOnlySpan<byte> bytes)
     {
-        target = bytes.IsEmpty ? target : target.WriteLength(field, bytes.Length);
+        if (!bytes.IsEmpty)
+        {
+            target = target.WriteLength(field, bytes.Length);
+        }
+
         bytes.CopyTo(target);
         return target[bytes.Length..];
     }
@@ -124,7 +132,9 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> message)
         }
 
         long tag = ReadVarint();
-        (Field, _isNumber, _number) = (tag >>> 3, (tag & 7) == 0, ReadVarint());
+        _number = ReadVarint();
+        Field = tag >>> 3;
+        _isNumber = (tag & 7) == 0;
         long length = _isNumber ? 0 : _number;
         if (Field == 0 || (tag & 7) is not (0 or 2) || length < 0 || length > _rest.Length)
         {

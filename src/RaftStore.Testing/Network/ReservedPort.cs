@@ -15,7 +15,11 @@ internal sealed class ReservedPort : IDisposable
 
     private readonly Socket _claim;
 
-    private ReservedPort(Socket claim, IPEndPoint address) => (_claim, Address) = (claim, address);
+    private ReservedPort(Socket claim, IPEndPoint address)
+    {
+        _claim = claim;
+        Address = address;
+    }
 
     public IPEndPoint Address { get; }
 
