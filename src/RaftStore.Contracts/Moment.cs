@@ -99,11 +99,14 @@ public sealed partial record Moment
         long totalMs = 0;
         foreach (string part in AgeParts().Match(text).Groups["part"].Captures.Select(capture => capture.Value))
         {
-            (string duration, int factor) = part is [.. var days, 'd'] ? (days + "h", 24) : (part, 1);
-            if (
-                !ApiDuration.TryParse(duration, out long ms)
-                || (totalMs += ms * factor) >= TimeSpan.MaxValue.TotalMilliseconds
-            )
+            string duration = part.Replace('d', 'h');
+            if (!ApiDuration.TryParse(duration, out long ms))
+            {
+                return null;
+            }
+
+            totalMs += part.EndsWith('d') ? ms * 24 : ms;
+            if (totalMs >= TimeSpan.MaxValue.TotalMilliseconds)
             {
                 return null;
             }

@@ -17,6 +17,7 @@ public sealed class PlainLineTests
     [Theory]
     [InlineData("(a, b) = (1, 2);", true)]
     [InlineData("var (a, b) = (1, 2);", true)]
+    [InlineData("(a, b) = c ? (1, 2) : (3, 4);", true)]
     [InlineData("(int a, int b) = Pair();", false)]
     [InlineData("int x = a ? 1 : b ? 2 : 3;", true)]
     [InlineData("int x = a ? 1 : 2;", false)]

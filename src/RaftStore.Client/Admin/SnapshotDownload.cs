@@ -44,9 +44,12 @@ internal static class SnapshotDownload
             catch (IOException e)
             {
                 runner.ThrowIfInterrupted(caller);
-                (RaftStoreErrorCode code, string what) = content.IsCancelled
-                    ? (RaftStoreErrorCode.Timeout, $"sent nothing for {content.IdleTimeout.TotalSeconds:0.#} s")
-                    : (RaftStoreErrorCode.Unreachable, "closed the connection");
+                RaftStoreErrorCode code = content.IsCancelled
+                    ? RaftStoreErrorCode.Timeout
+                    : RaftStoreErrorCode.Unreachable;
+                string what = content.IsCancelled
+                    ? $"sent nothing for {content.IdleTimeout.TotalSeconds:0.#} s"
+                    : "closed the connection";
                 string message = $"{head.Endpoint.Authority} {what} after {lengthBytes} bytes of the snapshot";
                 throw new RaftStoreException(code, WriteOutcome.NotApplied, message, e.InnerException ?? e)
                 {

@@ -28,9 +28,9 @@ internal sealed class KeyUpdater
         CancellationToken caller
     )
     {
-        (IRaftStoreClient owner, ByteSequence fullKey) = client is ScopedClient scoped
-            ? (scoped.Parent, scoped.Scope.Add(key))
-            : (client, key);
+        ScopedClient? scoped = client as ScopedClient;
+        IRaftStoreClient owner = scoped?.Parent ?? client;
+        ByteSequence fullKey = scoped?.Scope.Add(key) ?? key;
         KeyUpdater updater = OfClient.GetValue(owner, static _ => new());
         KeySemaphore turns = updater.Join(fullKey);
         bool hasTurn = false;

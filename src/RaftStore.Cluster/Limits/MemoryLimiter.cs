@@ -469,7 +469,16 @@ internal sealed class MemoryLimiter
         {
             long sentBytes = Transfer!.SentBytes;
             bool isFine = !Transfer.WaitsForClient || limiter.HasProgressed(sentBytes - _sentBytes);
-            (_sentBytes, _stalledSweeps) = isFine ? (sentBytes, 0) : (_sentBytes, _stalledSweeps + 1);
+            if (isFine)
+            {
+                _sentBytes = sentBytes;
+                _stalledSweeps = 0;
+            }
+            else
+            {
+                _stalledSweeps++;
+            }
+
             return _stalledSweeps > MaxStalledSweeps;
         }
     }

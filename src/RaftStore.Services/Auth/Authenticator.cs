@@ -317,7 +317,8 @@ internal sealed class Authenticator(
             ? Encoding.UTF8.GetString(bytes, 0, length)
             : "";
         int colon = pair.IndexOf(':');
-        (user, password) = colon < 0 ? ("", "") : (pair[..colon], pair[(colon + 1)..]);
+        user = colon < 0 ? "" : pair[..colon];
+        password = colon < 0 ? "" : pair[(colon + 1)..];
         return colon >= 0;
     }
 

@@ -60,7 +60,12 @@ internal sealed class WatchBatch
         {
             unflushedBytes += HeaderBytes + _responses[i].EventBytes;
             bool flushes = unflushedBytes >= FlushBytes || i == _responses.Count - 1;
-            (stream.WriteOptions, unflushedBytes) = flushes ? (null, 0) : (WithoutFlush, unflushedBytes);
+            stream.WriteOptions = flushes ? null : WithoutFlush;
+            if (flushes)
+            {
+                unflushedBytes = 0;
+            }
+
             await stream.WriteAsync(_responses[i].Response, cancellationToken);
         }
 

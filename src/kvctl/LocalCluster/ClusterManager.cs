@@ -157,9 +157,14 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         context.Print($"{"NODE", -5} {"PROCESS", -8} {"PID", -8} {"CLIENTS", -23} LOG");
         foreach (int node in _cluster.Nodes)
         {
-            (string state, string pid) = _cluster.Find(node) is { } process
-                ? (process.IsPaused ? "paused" : "running", $"{process.Id}")
-                : ("stopped", "-");
+            string state = "stopped";
+            string pid = "-";
+            if (_cluster.Find(node) is { } process)
+            {
+                state = process.IsPaused ? "paused" : "running";
+                pid = $"{process.Id}";
+            }
+
             string log = _cluster.Log(node).StartsWith(here) ? _cluster.Log(node)[here.Length..] : _cluster.Log(node);
             context.Print($"n{node, -4} {state, -8} {pid, -8} {_cluster.ClientUrl(node), -23} {log}");
         }

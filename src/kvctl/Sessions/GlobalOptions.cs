@@ -160,10 +160,9 @@ internal sealed class GlobalOptions
 
     private string? ClusterId(ParseResult parsed, CommandIo io)
     {
-        (string source, string? text) = parsed.GetValue(_clusterId) is { } given
-            ? ("--cluster-id", given)
-            : ("KVCTL_CLUSTER_ID", io.Environment("KVCTL_CLUSTER_ID"));
-        string id = text?.Trim() ?? "";
+        string? given = parsed.GetValue(_clusterId);
+        string source = given is null ? "KVCTL_CLUSTER_ID" : "--cluster-id";
+        string id = (given ?? io.Environment(source))?.Trim() ?? "";
         if (id.Length == 0)
         {
             return null;

@@ -50,6 +50,7 @@ internal static class CSharpSource
             {
                 Left: TupleExpressionSyntax or DeclarationExpressionSyntax,
                 Right: TupleExpressionSyntax
+                    or ConditionalExpressionSyntax { WhenTrue: TupleExpressionSyntax, WhenFalse: TupleExpressionSyntax }
             } => "assign one value in each line",
             // An initializer has no statements, and its two sides name members of different objects.
             AssignmentExpressionSyntax { Parent: InitializerExpressionSyntax } => null,
