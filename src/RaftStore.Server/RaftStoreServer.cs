@@ -43,7 +43,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
         Action<IWebHostBuilder>? web
     )
     {
-        (_settings, _onFatal, _log) = (settings, onFatal, loggers.CreateLogger("RaftStore.Host"));
+        _settings = settings;
+        _onFatal = onFatal;
+        _log = loggers.CreateLogger("RaftStore.Host");
         _host = new NodeHost(settings, loggers, OnFatal) { Files = files, Tuning = tuning };
         try
         {

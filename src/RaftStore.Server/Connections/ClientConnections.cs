@@ -40,7 +40,10 @@ internal sealed class ClientConnections
     /// </summary>
     public ClientConnections(NodeService node, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
-        (_node, _clients, _settings, _log) = (node, clients, settings, loggers.CreateLogger("RaftStore.Http"));
+        _node = node;
+        _clients = clients;
+        _settings = settings;
+        _log = loggers.CreateLogger("RaftStore.Http");
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, 512, 16 << 10);
         _pacer = new NewStreamPacer(MaxStreams);
         _maxByFiles = OpenFileLimit.MaxConnections(
@@ -51,7 +54,8 @@ internal sealed class ClientConnections
 
         // Kestrel's connection limit applies to each --listen address separately. Use one limit for all addresses
         // instead, because they share the process's memory and file descriptors.
-        (Limiter, _metricsLimiter) = (new(_log), new(_log));
+        Limiter = new ConnectionLimiter(_log);
+        _metricsLimiter = new ConnectionLimiter(_log);
         _metricsLimiter.Resize(MaxMetricsConnections, "on --metrics-listen");
         node.Budget.Resized += Resize;
         Resize();
@@ -113,11 +117,21 @@ internal sealed class ClientConnections
             ? _node.Budget.MaxConnections
             : _node.Budget.MaxTlsConnections;
         int limit = (int)Math.Min(_maxByFiles, maxByMemory);
-        (LimitedBy, string source) =
-            limit < _maxByFiles ? ("max-memory", "--max-memory")
-            : limit < _settings.MaxConnections ? ("open-files", "the limit on open files, ulimit -n")
-            : ("connection-limit", "--connection-limit");
-        Limiter.Resize(limit, source);
+        if (limit < _maxByFiles)
+        {
+            LimitedBy = "max-memory";
+            Limiter.Resize(limit, "--max-memory");
+        }
+        else if (limit < _settings.MaxConnections)
+        {
+            LimitedBy = "open-files";
+            Limiter.Resize(limit, "the limit on open files, ulimit -n");
+        }
+        else
+        {
+            LimitedBy = "connection-limit";
+            Limiter.Resize(limit, "--connection-limit");
+        }
     }
 
     private CancellationTokenRegistration AbortOnFailure(ConnectionContext connection) =>

@@ -31,8 +31,9 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         clients.Note(ref _noted);
-        ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
-        reading = meter is null ? reading : ReadAndCountAsync(reading, meter);
+        ValueTask<ReadResult> reading = meter is null
+            ? input.ReadAsync(cancellationToken)
+            : ReadAndCountAsync(input.ReadAsync(cancellationToken), meter);
         if (Handshake is { } handshake)
         {
             return ReadInTurnAsync(reading, handshake);

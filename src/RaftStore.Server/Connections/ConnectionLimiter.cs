@@ -39,7 +39,8 @@ internal sealed class ConnectionLimiter(ILogger log)
     {
         lock (_gate)
         {
-            (Limit, _source) = (limit, source);
+            Limit = limit;
+            _source = source;
         }
     }
 

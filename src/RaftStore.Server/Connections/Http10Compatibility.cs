@@ -16,7 +16,8 @@ internal static class Http10Compatibility
     public static void AllowMissingLength(ReadOnlyMemory<byte> received)
     {
         Span<byte> bytes = MemoryMarshal.AsMemory(received).Span;
-        (int lineEnd, int headEnd) = (bytes.IndexOf("\r\n"u8), bytes.IndexOf("\r\n\r\n"u8));
+        int lineEnd = bytes.IndexOf("\r\n"u8);
+        int headEnd = bytes.IndexOf("\r\n\r\n"u8);
         if (
             headEnd < 0
             || !bytes[..lineEnd].EndsWith(" HTTP/1.0"u8)

@@ -113,11 +113,15 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? ret
     {
         if (nowMs / 1000 != _second)
         {
-            (_second, _waste, _rapidResets, _unservedStreams) = (nowMs / 1000, 0, 0, 0);
+            _second = nowMs / 1000;
+            _waste = 0;
+            _rapidResets = 0;
+            _unservedStreams = 0;
         }
 
         _unservedStreams -= Interlocked.Exchange(ref _requests, 0);
-        (_lastStreamBeforeRead, _readHasPing) = (_lastStream, false);
+        _lastStreamBeforeRead = _lastStream;
+        _readHasPing = false;
         SequenceReader<byte> reader = new(read);
         while (TryReadHeader(ref reader))
         {

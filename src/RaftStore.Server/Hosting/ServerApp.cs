@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
-using Microsoft.Net.Http.Headers;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;
@@ -148,9 +147,12 @@ internal static class ServerApp
         kestrel.AllowResponseHeaderCompression = false;
         kestrel.AllowAlternateSchemes = true;
         kestrel.RequestHeaderEncodingSelector = static name =>
-            name == HeaderNames.ContentLength ? Digits
-            : name == ":authority" ? Authority
-            : null!;
+            name switch
+            {
+                "Content-Length" => Digits,
+                ":authority" => Authority,
+                _ => null,
+            };
         kestrel.ConfigureEndpointDefaults(connections.Configure);
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;

@@ -25,8 +25,10 @@ internal static class ConsulRequests
         }
 
         ReadOnlySpan<char> path = target.Path.StartsWith("/v1/", StringComparison.Ordinal) ? target.Path[4..] : default;
+        int slash = path.IndexOf('/');
+        ReadOnlySpan<char> firstSegment = slash < 0 ? path : path[..slash];
         return path is "status/leader" or "status/peers"
-            || (path.IndexOf('/') is >= 0 and int slash ? path[..slash] : path)
+            || firstSegment
                 is "acl"
                     or "agent"
                     or "catalog"

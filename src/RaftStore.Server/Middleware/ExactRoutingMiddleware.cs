@@ -83,7 +83,8 @@ internal sealed class ExactRoutingMiddleware
             }
 
             path = path[1..];
-            ReadOnlySpan<char> segment = path.IndexOf('/') is >= 0 and int slash ? path[..slash] : path;
+            int slash = path.IndexOf('/');
+            ReadOnlySpan<char> segment = slash < 0 ? path : path[..slash];
             if (segment.IsEmpty || (part is RoutePatternLiteralPart literal && !segment.SequenceEqual(literal.Content)))
             {
                 return false;

@@ -251,11 +251,7 @@ internal static class Parameters
     public static bool IsUtf8(RequestTarget target) => Encoding.Of(target) is "utf8";
 
     private static Parameter<bool?> Flag(string name, string description) =>
-        new(name, JsonSchemaType.Boolean, description, "must be true or false.", given => !given.HasValue
-            || given.Value is "true"
-                ? true
-            : given.Value is "false" ? false
-            : null);
+        new(name, JsonSchemaType.Boolean, description, "must be true or false.", ParseFlag);
 
     private static Parameter<long?> Number(
         string name,
@@ -300,6 +296,16 @@ internal static class Parameters
             Choices = choices,
             IsSingle = isSingle,
         };
+
+    private static bool? ParseFlag(QueryReader given)
+    {
+        if (!given.HasValue || given.Value is "true")
+        {
+            return true;
+        }
+
+        return given.Value is "false" ? false : null;
+    }
 
     private static long? ParseNumber(QueryReader given, long min, long max) =>
         Digits.TryParse(given.Value, out long number) && number >= min && number <= max ? number : null;

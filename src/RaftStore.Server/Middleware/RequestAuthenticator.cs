@@ -104,11 +104,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
     /// <summary>The token or the password of a request, as it was sent; null if there is none.</summary>
     public static string? CredentialsOf(HttpContext context, ApiRequest request)
     {
-        foreach (
-            string name in request.Policy.IsGrpc ? GrpcHeaders
-            : request.Policy.IsEtcd ? GatewayHeaders
-            : HttpHeaders
-        )
+        foreach (string name in CredentialHeadersOf(request.Policy))
         {
             if (context.Request.Headers.TryGetValue(name, out StringValues credentials))
             {
@@ -117,6 +113,16 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
         }
 
         return null;
+    }
+
+    private static string[] CredentialHeadersOf(EndpointPolicy policy)
+    {
+        if (policy.IsGrpc)
+        {
+            return GrpcHeaders;
+        }
+
+        return policy.IsEtcd ? GatewayHeaders : HttpHeaders;
     }
 
     private static bool IsThisMachine(ConnectionInfo connection) =>

@@ -88,14 +88,16 @@ internal sealed class RequestScope(
         }
     }
 
-    private static string OutcomeOf(HttpContext context, ApiRequest request) =>
-        request.Problem?.Type.Name
-        ?? request.Policy.ErrorFormat?.OutcomeOf(context)
-        ?? (
-            context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status
-                ? status.ToString(CultureInfo.InvariantCulture)
-                : "ok"
-        );
+    private static string OutcomeOf(HttpContext context, ApiRequest request)
+    {
+        if ((request.Problem?.Type.Name ?? request.Policy.ErrorFormat?.OutcomeOf(context)) is { } error)
+        {
+            return error;
+        }
+
+        int status = context.Response.StatusCode;
+        return status >= StatusCodes.Status400BadRequest ? status.ToString(CultureInfo.InvariantCulture) : "ok";
+    }
 
     private static bool IsCutOff(HttpContext context) =>
         context.Features.Get<ClientPipeWriter>() is { IsEvicted: true };

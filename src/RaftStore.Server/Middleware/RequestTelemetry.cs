@@ -88,12 +88,14 @@ internal sealed class RequestTelemetry
         IHeaderDictionary headers = context.Response.Headers;
         IHeaderDictionary? fields =
             headers.GrpcStatus.Count > 0 ? headers : context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers;
-        bool hasStatus = int.TryParse(fields?.GrpcStatus.ToString(), CultureInfo.InvariantCulture, out int number);
-        code =
-            hasStatus ? (StatusCode)number
-            : context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled
-            : StatusCode.Unknown;
-        return hasStatus ? fields : null;
+        if (int.TryParse(fields?.GrpcStatus.ToString(), CultureInfo.InvariantCulture, out int number))
+        {
+            code = (StatusCode)number;
+            return fields;
+        }
+
+        code = context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown;
+        return null;
     }
 
     /// <summary>Records that a request has begun. Call <see cref="End"/> when the request ends.</summary>
@@ -116,15 +118,15 @@ internal sealed class RequestTelemetry
             && ActivityContext.TryParse(headers.TraceParent, headers.TraceState, true, out ActivityContext remote)
                 ? remote
                 : default;
+        if (request.Policy.IsGrpc)
+        {
+            return StartSpan(request.Policy.MetricName, parent)?.SetTag("rpc.system", "grpc");
+        }
+
         string? route = (context.GetEndpoint() as RouteEndpoint)?.RoutePattern.RawText;
-        string name =
-            request.Policy.IsGrpc ? request.Policy.MetricName
-            : route is null ? "HTTP"
-            : $"{MethodOf(context)} {route}";
-        Activity? span = Source.StartActivity(name, ActivityKind.Server, parent)?.SetTag("raftstore.node", _nodeName);
-        return request.Policy.IsGrpc
-            ? span?.SetTag("rpc.system", "grpc")
-            : span?.SetTag("http.request.method", MethodOf(context)).SetTag("http.route", route);
+        string method = MethodOf(context);
+        string name = route is null ? "HTTP" : $"{method} {route}";
+        return StartSpan(name, parent)?.SetTag("http.request.method", method).SetTag("http.route", route);
     }
 
     /// <summary>Records that a request has ended.</summary>
@@ -156,6 +158,9 @@ internal sealed class RequestTelemetry
             ?.SetTag("http.response.status_code", status)
             .SetStatus(status >= StatusCodes.Status500InternalServerError ? ActivityStatusCode.Error : default);
     }
+
+    private Activity? StartSpan(string name, ActivityContext parent) =>
+        Source.StartActivity(name, ActivityKind.Server, parent)?.SetTag("raftstore.node", _nodeName);
 
     /// <summary>
     /// Returns the HTTP method's name for telemetry. Clients can send arbitrary methods, so all unusual methods are

@@ -50,10 +50,7 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
 
         if (!AppliesTo(http.Method, request.Permission))
         {
-            string header =
-                hasKey ? KeyHeader
-                : hasFence ? FenceHeader
-                : AckHeader;
+            string header = new[] { KeyHeader, FenceHeader, AckHeader }.First(headers.ContainsKey);
             return new Problem(
                 ProblemType.InvalidRequest,
                 $"The header {header} only applies to writes of the store. Leave it out."
@@ -69,13 +66,7 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
         }
 
         long acknowledged = 0;
-        if (
-            hasAck
-            && !(
-                Digits.TryParse(ack.ToString(), out acknowledged)
-                && acknowledged < SessionKey.Parse(key.ToString())?.Sequence
-            )
-        )
+        if (hasAck && !TryParseAck(ack.ToString(), key.ToString(), out acknowledged))
         {
             return new Problem(
                 ProblemType.InvalidRequest,
@@ -93,6 +84,9 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
             )
             : null;
     }
+
+    private static bool TryParseAck(string text, string key, out long acknowledged) =>
+        Digits.TryParse(text, out acknowledged) && acknowledged < SessionKey.Parse(key)?.Sequence;
 
     private static string? ParseFence(string text, out long token)
     {

@@ -125,7 +125,8 @@ internal sealed class ChunkedGrpcResponse
     /// </summary>
     private void AddField(int field, Action addMessage)
     {
-        (int position, long before) = (_parts.Count, _length);
+        int position = _parts.Count;
+        long before = _length;
         _parts.Add(default);
         addMessage();
 

@@ -29,11 +29,7 @@ internal sealed class EtcdAuthService(
         );
 
     /// <summary>Enables authentication. As in etcd, a user named root must exist first.</summary>
-    public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) =>
-        ChangeAsync(call, [], rules => rules.FindUser(AuthRole.Root) is not { } root
-                ? throw EtcdErrors.Precondition("root user does not exist")
-            : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
-            : new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: true), null));
+    public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, [], Enable);
 
     /// <summary>Disables authentication.</summary>
     public Task<HeaderResponse> DisableAsync(EtcdCall call, EmptyRequest request) =>
@@ -258,10 +254,31 @@ internal sealed class EtcdAuthService(
                 : throw EtcdErrors.Precondition("permission is not granted to the role");
         });
 
-    private static string CheckName(string? name, string empty) =>
-        string.IsNullOrEmpty(name) ? throw EtcdErrors.Invalid(empty)
-        : AuthRecord.IsName(name) ? name
-        : throw EtcdErrors.Invalid($"a name has at most {AuthRecord.MaxNameLength} characters");
+    private static AuthChangeResult Enable(AuthView rules)
+    {
+        AuthAccount root = rules.FindUser(AuthRole.Root) ?? throw EtcdErrors.Precondition("root user does not exist");
+        if (!root.Roles.Contains(AuthRole.Root))
+        {
+            throw EtcdErrors.Precondition("root user does not have root role");
+        }
+
+        return new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: true), null);
+    }
+
+    private static string CheckName(string? name, string empty)
+    {
+        if (string.IsNullOrEmpty(name))
+        {
+            throw EtcdErrors.Invalid(empty);
+        }
+
+        if (!AuthRecord.IsName(name))
+        {
+            throw EtcdErrors.Invalid($"a name has at most {AuthRecord.MaxNameLength} characters");
+        }
+
+        return name;
+    }
 
     private static AuthAccount FindUser(AuthView rules, string? name) =>
         rules.FindUser(name ?? "") ?? throw EtcdErrors.Precondition("user name not found");
@@ -282,10 +299,14 @@ internal sealed class EtcdAuthService(
     /// <param name="hashed">A bcrypt hash. If a hash is given, the password is ignored.</param>
     private async Task<string> HashAsync(string? password, string? hashed)
     {
-        (string? hash, Problem? unusable) =
-            hashed is { Length: > 0 } ? PasswordHashing.ReadBcrypt(hashed)
-            : password is { Length: > 0 } ? await passwords.HashAsync(password)
-            : (AuthAccount.LockedSecret, null);
+        if (string.IsNullOrEmpty(hashed) && string.IsNullOrEmpty(password))
+        {
+            return AuthAccount.LockedSecret;
+        }
+
+        (string? hash, Problem? unusable) = string.IsNullOrEmpty(hashed)
+            ? await passwords.HashAsync(password!)
+            : PasswordHashing.ReadBcrypt(hashed);
         return hash ?? throw EtcdErrors.Of(unusable!);
     }
 

@@ -211,8 +211,13 @@ internal sealed class EtcdMaintenanceService(
     /// The store's size, in a form that is safe to show to any caller. With authentication enabled, the size is rounded
     /// up to whole MiB to hide the lengths of values.
     /// </summary>
-    private long PublicSize() =>
-        node.View is not { } view ? 0
-        : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20
-        : view.UsedBytes;
+    private long PublicSize()
+    {
+        if (node.View is not { } view)
+        {
+            return 0;
+        }
+
+        return view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
+    }
 }

@@ -160,7 +160,11 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
 
             // Operations that precede the transaction's first write report the revision from before the transaction.
             KvResult part = result.Parts[i];
-            header = header.Revision == part.Revision ? header : new ResponseHeader { Revision = part.Revision };
+            if (header.Revision != part.Revision)
+            {
+                header = new ResponseHeader { Revision = part.Revision };
+            }
+
             responses.Add(
                 requests[i] switch
                 {

@@ -51,11 +51,9 @@ internal static class EtcdTxnValidator
     /// </param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
-        (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (
-            request.Compare ?? [],
-            request.Success ?? [],
-            request.Failure ?? []
-        );
+        List<Compare> compares = request.Compare ?? [];
+        List<RequestOp> success = request.Success ?? [];
+        List<RequestOp> failure = request.Failure ?? [];
         int left = maxParts - Math.Max(compares.Count, Math.Max(success.Count, failure.Count));
         if (left < 0)
         {
@@ -63,26 +61,36 @@ internal static class EtcdTxnValidator
         }
 
         // A list from the JSON gateway may contain null.
-        return compares.Exists(compare => compare is not { Key.IsEmpty: false })
-            ? throw EtcdErrors.EmptyKey()
-            : compares.Count
-                + success
-                    .Concat(failure)
-                    .Sum(operation =>
-                        1
-                        + operation switch
-                        {
-                            not null when KindsOf(operation) > 1 => throw EtcdErrors.Invalid(
-                                "an operation of a txn request has more than one kind"
-                            ),
-                            { RequestRange.Key.IsEmpty: true } or { RequestDeleteRange.Key.IsEmpty: true } =>
-                                throw EtcdErrors.EmptyKey(),
-                            { RequestPut: { } put } when EtcdKvService.CheckPut(put) is var _ => 0,
-                            { RequestTxn: { } nested } => CheckParts(nested, left),
-                            { RequestRange: not null } or { RequestDeleteRange: not null } => 0,
-                            _ => throw EtcdErrors.KeyNotFound(),
-                        }
-                    );
+        if (compares.Exists(compare => compare is not { Key.IsEmpty: false }))
+        {
+            throw EtcdErrors.EmptyKey();
+        }
+
+        return compares.Count + success.Concat(failure).Sum(operation => 1 + CheckOperation(operation, left));
+    }
+
+    /// <returns>The number of parts that are nested in the operation.</returns>
+    private static int CheckOperation(RequestOp? operation, int maxParts)
+    {
+        if (operation is not null && KindsOf(operation) > 1)
+        {
+            throw EtcdErrors.Invalid("an operation of a txn request has more than one kind");
+        }
+
+        switch (operation)
+        {
+            case { RequestRange.Key.IsEmpty: true } or { RequestDeleteRange.Key.IsEmpty: true }:
+                throw EtcdErrors.EmptyKey();
+            case { RequestPut: { } put }:
+                EtcdKvService.CheckPut(put);
+                return 0;
+            case { RequestTxn: { } nested }:
+                return CheckParts(nested, maxParts);
+            case { RequestRange: not null } or { RequestDeleteRange: not null }:
+                return 0;
+            default:
+                throw EtcdErrors.KeyNotFound();
+        }
     }
 
     private static int KindsOf(RequestOp operation) =>
@@ -109,7 +117,8 @@ internal static class EtcdTxnValidator
         );
         foreach (TxnRequest nested in branch.Select(operation => operation.RequestTxn).OfType<TxnRequest>().Reverse())
         {
-            var (success, failure) = (CheckConflicts(nested.Success), CheckConflicts(nested.Failure));
+            var success = CheckConflicts(nested.Success);
+            var failure = CheckConflicts(nested.Failure);
             AddDeletes(success.Deletes.Concat(failure.Deletes));
             AddPuts(success.Puts.Concat(failure.Puts.Where(key => !success.Puts.Contains(key))));
         }

@@ -183,11 +183,20 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 .Append(0)
                 .Max();
         bytes *= isJson ? JsonFactor : 1;
-        Problem? refused =
-            !isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes
-                ? new Problem(ProblemType.RangeTooLarge, "")
-            : heldBytes > ResponseMemoryLimiter.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes)
-            : await budget.Responses.HoldAsync(context, bytes);
+        Problem? refused;
+        if (!isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes)
+        {
+            refused = new Problem(ProblemType.RangeTooLarge, "");
+        }
+        else if (heldBytes > ResponseMemoryLimiter.ChunkBytes)
+        {
+            refused = budget.Responses.HoldOrRefuse(context, bytes);
+        }
+        else
+        {
+            refused = await budget.Responses.HoldAsync(context, bytes);
+        }
+
         if (refused is not null)
         {
             throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);

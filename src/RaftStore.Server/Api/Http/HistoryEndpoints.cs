@@ -243,7 +243,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         (long From, long To) revisions
     )
     {
-        (bool keysOnly, bool utf8) = (KeysOnly.IsSet(target), IsUtf8(target));
+        bool keysOnly = KeysOnly.IsSet(target);
+        bool utf8 = IsUtf8(target);
         common.Apply(response, reader.View.Revision);
         response.ContentType = MediaTypes.Json;
         PipeWriter writer = response.BodyWriter;

@@ -77,7 +77,11 @@ internal static class JsonBody
         try
         {
             Problem? problem = new SchemaValidator(json, limits ?? JsonLimits.Default).Next(typeof(T), field: null);
-            body = problem is null ? JsonSerializer.Deserialize(json, TypeInfo<T>())! : body;
+            if (problem is null)
+            {
+                body = JsonSerializer.Deserialize(json, TypeInfo<T>())!;
+            }
+
             return problem;
         }
         catch (Exception exception)
@@ -172,10 +176,15 @@ internal static class JsonBody
             return Check(Nullable.GetUnderlyingType(type) ?? type, field, isItem: false);
         }
 
-        private static string Subject(string? field, bool isItem) =>
-            field is null ? "The body"
-            : isItem ? $"Each item of '{field}'"
-            : $"'{field}'";
+        private static string Subject(string? field, bool isItem)
+        {
+            if (field is null)
+            {
+                return "The body";
+            }
+
+            return isItem ? $"Each item of '{field}'" : $"'{field}'";
+        }
 
         private static string Names(IEnumerable<JsonPropertyInfo> fields) =>
             string.Join(", ", fields.Select(field => field.Name));

@@ -104,7 +104,13 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
     {
         for (QueryReader given = new(target.Query); given.Next(); )
         {
-            if (Parameter.IndexOf(Rows, given.Name) < 0 && Parameter.IndexOf(Known, given.Name) is >= 0 and int index)
+            if (Parameter.IndexOf(Rows, given.Name) >= 0)
+            {
+                continue;
+            }
+
+            int index = Parameter.IndexOf(Known, given.Name);
+            if (index >= 0)
             {
                 return Parameter.Invalid($"'{Known[index].Name}' does not apply to {Purpose}.");
             }

@@ -32,17 +32,18 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         services
             .AddSingleton<IApiDescriptionProvider, OpenApiDescriptionProvider>()
             .ConfigureHttpJsonOptions(json =>
-                (json.SerializerOptions.TypeInfoResolver, json.SerializerOptions.NumberHandling) = (
-                    ApiJson.Default,
-                    JsonNumberHandling.Strict
-                )
-            )
+            {
+                json.SerializerOptions.TypeInfoResolver = ApiJson.Default;
+                json.SerializerOptions.NumberHandling = JsonNumberHandling.Strict;
+            })
             .AddOpenApi(DocumentName, options =>
-                options.AddOperationTransformer(CompleteOperationAsync).CreateSchemaReferenceId = type =>
+            {
+                options.AddOperationTransformer(CompleteOperationAsync);
+                options.CreateSchemaReferenceId = type =>
                     type.Type.Assembly == typeof(ApiJson).Assembly
                         ? OpenApiOptions.CreateDefaultSchemaReferenceId(type)
-                        : null
-            );
+                        : null;
+            });
 
     public void Map(IEndpointRouteBuilder app)
     {
@@ -93,14 +94,19 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
     )
     {
         IList<object> metadata = context.Description.ActionDescriptor.EndpointMetadata;
-        (OperationDescription described, EndpointPolicy policy) = (
-            metadata.OfType<OperationDescription>().Single(),
-            metadata.OfType<EndpointPolicy>().Last()
-        );
+        OperationDescription described = metadata.OfType<OperationDescription>().Single();
+        EndpointPolicy policy = metadata.OfType<EndpointPolicy>().Last();
         string method = context.Description.HttpMethod!;
         List<Parameter> rows = [.. policy.Parameters!];
-        rows.AddRange(policy.NodeState >= RequiredNodeState.Running ? [Parameters.Redirect] : []);
-        rows.AddRange(WriteGuardMiddleware.AppliesTo(method, policy.Permission!.Value) ? Parameters.WriteGuards : []);
+        if (policy.NodeState >= RequiredNodeState.Running)
+        {
+            rows.Add(Parameters.Redirect);
+        }
+
+        if (WriteGuardMiddleware.AppliesTo(method, policy.Permission!.Value))
+        {
+            rows.AddRange(Parameters.WriteGuards);
+        }
 
         // Client generators name their methods after the id, such as getKvByKey.
         operation.OperationId =

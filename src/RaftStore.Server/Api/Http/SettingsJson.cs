@@ -101,11 +101,9 @@ internal static class SettingsJson
 
         if (!TryRead(setting, json, out long value) || !setting.Allows(value))
         {
-            string none =
-                !setting.AllowsNone ? ""
-                : setting.Unit == KvSettingUnit.Milliseconds ? $", or \"{NoDuration}\""
-                : ", or 0 for no limit";
-            return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' must be {RangeOf(setting)}{none}.");
+            string noLimit = setting.Unit == KvSettingUnit.Milliseconds ? $"\"{NoDuration}\"" : "0 for no limit";
+            string allowed = setting.AllowsNone ? $"{RangeOf(setting)}, or {noLimit}" : RangeOf(setting);
+            return new Problem(ProblemType.InvalidSetting, $"'{setting.Name}' must be {allowed}.");
         }
 
         changes.Add(new KvSettingChange(setting, value));

@@ -160,10 +160,16 @@ internal static class AuthJson
         byte[]? Decode(string? text, string? base64)
         {
             isValid &= base64 is null || (text is null && Base64Url.IsValid(base64));
-            byte[]? bytes =
-                text is not null ? Encoding.UTF8.GetBytes(text)
-                : isValid && base64 is not null ? Base64Url.DecodeFromChars(base64)
-                : null;
+            byte[]? bytes = null;
+            if (text is not null)
+            {
+                bytes = Encoding.UTF8.GetBytes(text);
+            }
+            else if (isValid && base64 is not null)
+            {
+                bytes = Base64Url.DecodeFromChars(base64);
+            }
+
             isValid &= bytes is not { Length: > HardLimits.MaxKeyBytes };
             return bytes;
         }

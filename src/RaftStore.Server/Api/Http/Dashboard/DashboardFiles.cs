@@ -64,14 +64,13 @@ internal sealed class DashboardFiles(CommonHeaders common)
         HttpResponse response = context.Response;
         IHeaderDictionary headers = response.Headers;
         common.Apply(response);
-        (headers.ContentSecurityPolicy, headers.XContentTypeOptions, headers["Referrer-Policy"]) = (
-            ContentSecurityPolicy,
-            "nosniff",
-            "no-referrer"
-        );
+        headers.ContentSecurityPolicy = ContentSecurityPolicy;
+        headers.XContentTypeOptions = "nosniff";
+        headers["Referrer-Policy"] = "no-referrer";
 
         // Make the browser revalidate on every load, so that it never uses old files after an upgrade.
-        (headers.CacheControl, headers.ETag) = ("no-cache", tag);
+        headers.CacheControl = "no-cache";
+        headers.ETag = tag;
         if (context.Request.Headers.IfNoneMatch == tag)
         {
             response.StatusCode = StatusCodes.Status304NotModified;
@@ -79,7 +78,8 @@ internal sealed class DashboardFiles(CommonHeaders common)
         }
 
         await using Stream file = Open(name);
-        (response.ContentType, response.ContentLength) = (MediaTypeOf(name), file.Length);
+        response.ContentType = MediaTypeOf(name);
+        response.ContentLength = file.Length;
         if (!HttpMethods.IsHead(context.Request.Method))
         {
             await StreamCopyOperation.CopyToAsync(file, response.Body, count: null, SliceBytes, context.RequestAborted);

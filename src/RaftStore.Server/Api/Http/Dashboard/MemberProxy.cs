@@ -57,16 +57,12 @@ internal sealed class MemberProxy(
     private async ValueTask<Problem?> ForwardAsync(HttpContext context, ApiRequest request)
     {
         string[] parts = request.Target.Path[Prefix.Length..].ToString().Split('/', 2);
-        (string id, string path, string method) = (parts[0], parts[1], context.Request.Method);
-        if (
-            (method, path)
-            is not (
-
-                ("GET", "v1/status" or "v1/cluster" or "v1/events" or "v1/traffic" or "metrics")
-                or
-                (_, "v1/faults")
-            )
-        )
+        string id = parts[0];
+        string path = parts[1];
+        string method = context.Request.Method;
+        bool isReport = path is "v1/status" or "v1/cluster" or "v1/events" or "v1/traffic" or "metrics";
+        bool isServed = path == "v1/faults" || (isReport && method == "GET");
+        if (!isServed)
         {
             return new Problem(
                 ProblemType.NotFound,
@@ -103,25 +99,24 @@ internal sealed class MemberProxy(
             );
         }
 
-        using BodyBuffer body = new();
-        if (
-            (
-                Parameter.CheckQuery(request.Target, [])
-                ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)
-            ) is
-            { } refused
-        )
+        if (Parameter.CheckQuery(request.Target, []) is { } malformed)
         {
-            return refused;
+            return malformed;
         }
 
         using HttpRequestMessage forwarded = new(HttpMethod.Parse(method), url);
-        forwarded.Content = HttpMethods.IsPost(method)
-            ? new ByteArrayContent(body.Bytes.ToArray())
+        if (HttpMethods.IsPost(method))
+        {
+            using BodyBuffer body = new();
+            if (await bodies.ReadJsonAsync(context, request.Policy, body) is { } unreadable)
             {
-                Headers = { ContentType = new MediaTypeHeaderValue(MediaTypes.Json) },
+                return unreadable;
             }
-            : null;
+
+            forwarded.Content = new ByteArrayContent(body.Bytes.ToArray());
+            forwarded.Content.Headers.ContentType = new MediaTypeHeaderValue(MediaTypes.Json);
+        }
+
         forwarded.Headers.Add(CommonHeaders.ClusterHeader, common.ClusterText);
         forwarded.Headers.Add(RequestAuthenticator.ProxiedHeader, "true");
         if (credentials is not null)
@@ -222,10 +217,12 @@ internal sealed class MemberProxy(
                 }
 
                 _client?.Dispose();
-                (_client, _certificates) = (
-                    new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxResponseBytes },
-                    certificates
-                );
+                _client = new HttpClient(handler)
+                {
+                    Timeout = Timeout,
+                    MaxResponseContentBufferSize = MaxResponseBytes,
+                };
+                _certificates = certificates;
             }
 
             return _client;

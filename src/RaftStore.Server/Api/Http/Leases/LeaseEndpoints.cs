@@ -105,11 +105,12 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     {
         PipeWriter writer = response.BodyWriter;
         bool plain = utf8 && lease.Keys.Take(limit).All(key => Utf8.IsValid(key));
-        writer.Write(
-            !utf8 ? ",\"keys\":"u8
-            : plain ? ",\"encoding\":\"utf8\",\"keys\":"u8
-            : ",\"encoding\":\"base64\",\"keys\":"u8
-        );
+        if (utf8)
+        {
+            writer.Write(plain ? ",\"encoding\":\"utf8\""u8 : ",\"encoding\":\"base64\""u8);
+        }
+
+        writer.Write(",\"keys\":"u8);
         await WriteLimitedAsync(response, lease.Keys.Take(limit), lease.Keys.Count > limit, key =>
         {
             writer.WriteShortString(key, plain);
