@@ -8,50 +8,51 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/faults</c>: shows, changes and clears the faults injected on this node.</summary>
 internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, CommonHeaders common)
 {
+    private static readonly Problem InjectionIsOff = new(
+        ProblemType.NotFound,
+        "Fault injection is off on this node: start it with --enable-fault-injection."
+    );
+
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Faults", "faults", RequiredPermission.Faults)
             .RequireNodeState(RequiredNodeState.None);
-        routes.MapGetAndHead("/v1/faults", HandleAsync).Describe<NodeFaults>("Show the faults injected on this node");
-        routes.MapPost("/v1/faults", HandleAsync).Describe<FaultsRequest, NodeFaults>("Inject faults on this node");
-        routes.MapDelete("/v1/faults", HandleAsync).Describe<NodeFaults>("Clear the faults on this node");
+        routes.MapGetAndHead("/v1/faults", GetAsync).Describe<NodeFaults>("Show the faults injected on this node");
+        routes.MapPost("/v1/faults", InjectAsync).Describe<FaultsRequest, NodeFaults>("Inject faults on this node");
+        routes.MapDelete("/v1/faults", ClearAsync).Describe<NodeFaults>("Clear the faults on this node");
     }
 
-    private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) =>
+        new(host.Faults is { } faults ? Respond(context, faults, faults.Plan) : InjectionIsOff);
+
+    private async ValueTask<Problem?> InjectAsync(HttpContext context, ApiRequest request)
     {
         if (host.Faults is not { } faults)
         {
-            return new Problem(
-                ProblemType.NotFound,
-                "Fault injection is off on this node: start it with --enable-fault-injection."
-            );
+            return InjectionIsOff;
         }
 
-        string method = context.Request.Method;
-        FaultPlan plan = faults.Plan;
-        if (HttpMethods.IsPost(method))
+        (FaultsRequest body, Problem? invalid) = await bodies.ReadJsonAsync<FaultsRequest>(context, request);
+        if (invalid is not null)
         {
-            (FaultsRequest body, Problem? invalid) = await bodies.ReadJsonAsync<FaultsRequest>(context, request);
-            if (invalid is not null)
-            {
-                return invalid;
-            }
-
-            if ((FaultsJson.Validate(body, out FaultChange change) ?? CheckPeers(ByName(change))) is { } refused)
-            {
-                return refused;
-            }
-
-            plan = faults.Change(before => before.With(ByName(change)));
-            faults.Reset([.. change.Reset.Select(NameOf)]);
+            return invalid;
         }
-        else if (HttpMethods.IsDelete(method))
+
+        if ((FaultsJson.Validate(body, out FaultChange change) ?? CheckPeers(ByName(change))) is { } refused)
         {
-            plan = faults.Change(_ => FaultPlan.None);
+            return refused;
         }
 
-        return common.WriteJson(context.Response, FaultsJson.From(plan, faults.FramesDropped, faults.FramesDelayed));
+        FaultPlan plan = faults.Change(before => before.With(ByName(change)));
+        faults.Reset([.. change.Reset.Select(NameOf)]);
+        return Respond(context, faults, plan);
     }
+
+    private ValueTask<Problem?> ClearAsync(HttpContext context, ApiRequest request) =>
+        new(host.Faults is { } faults ? Respond(context, faults, faults.Change(_ => FaultPlan.None)) : InjectionIsOff);
+
+    private Problem? Respond(HttpContext context, FaultInjector faults, FaultPlan plan) =>
+        common.WriteJson(context.Response, FaultsJson.From(plan, faults.FramesDropped, faults.FramesDelayed));
 
     /// <summary>Replaces member ids with member names.</summary>
     private FaultChange ByName(FaultChange change) =>

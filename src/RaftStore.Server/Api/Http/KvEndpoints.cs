@@ -23,29 +23,29 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
             .MapGroup("")
             .WithMetricName("key")
             .WithPolicy(policy => policy with { RunsInline = true });
-        key.MapGetAndHead("/v1/kv/{**key}", HandleAsync)
+        key.MapGetAndHead("/v1/kv/{**key}", GetAsync)
             .Describe<Contracts.KvItem>(
                 "Read a key: its raw value, or the item with Accept: application/json",
                 InPath(KeyQuery.Get),
                 isRawByDefault: true
             );
-        key.MapPut("/v1/kv/{**key}", HandleAsync)
+        key.MapPut("/v1/kv/{**key}", PutAsync)
             .WithBodyLimit(store.CheckValueAsync)
             .Describe<Stream, PutKeyResponse>("Write a key", InPath(KeyQuery.Put));
-        key.MapDelete("/v1/kv/{**key}", HandleAsync).Describe<DeleteResponse>("Delete a key", InPath(KeyQuery.Delete));
+        key.MapDelete("/v1/kv/{**key}", DeleteAsync).Describe<DeleteResponse>("Delete a key", InPath(KeyQuery.Delete));
 
         routes
-            .MapGetAndHead("/v1/kv", HandleAsync)
+            .MapGetAndHead("/v1/kv", GetByQueryAsync)
             .Describe<ListResponse>(
                 "List a range, or read the key in the query",
                 [.. KeyQuery.List.Rows.Union(KeyQuery.Get.Rows)]
             );
         routes
-            .MapPut("/v1/kv", HandleAsync)
+            .MapPut("/v1/kv", PutByQueryAsync)
             .WithBodyLimit(store.CheckValueAsync)
             .Describe<Stream, PutKeyResponse>("Write the key in the query", KeyQuery.Put.Rows);
         routes
-            .MapDelete("/v1/kv", HandleAsync)
+            .MapDelete("/v1/kv", DeleteByQueryAsync)
             .Describe<DeleteResponse>(
                 "Delete a range, or the key in the query",
                 [.. KeyQuery.DeleteRange.Rows, .. KeyQuery.Delete.Rows]
@@ -54,67 +54,77 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
         static Parameter[] InPath(KeyQuery query) => [.. query.Rows.Where(row => row != Parameters.Key)];
     }
 
-    /// <summary>Returns the error to respond with, or null if the response has been written.</summary>
-    private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest received)
+    /// <summary>Handles <c>GET /v1/kv/KEY</c>.</summary>
+    private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
-        if (KvRequest.Parse(received.Target, out ReadOnlyMemory<byte> key) is { } malformed)
-        {
-            return ValueTask.FromResult<Problem?>(malformed);
-        }
-
-        KvRequest request = new(received, key);
-        string method = context.Request.Method;
-        if ((CheckForm(request, method) ?? CheckNoBody(context)) is { } refused)
-        {
-            return ValueTask.FromResult<Problem?>(refused);
-        }
-
-        if (HttpMethods.IsPut(method))
-        {
-            return _writes.PutAsync(context, request);
-        }
-
-        if (HttpMethods.IsDelete(method))
-        {
-            return key.IsEmpty ? _writes.DeleteRangeAsync(context, request) : _writes.DeleteAsync(context, request);
-        }
-
-        return key.IsEmpty ? _lists.ListAsync(context, request) : _reads.GetAsync(context, request);
+        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
+            ?? KeyQuery.Get.CheckApplies(request.Target)
+            ?? CheckNoBody(context);
+        return refused is null ? _reads.GetAsync(context, new KvRequest(request, key)) : new(refused);
     }
 
-    private static Problem? CheckNoBody(HttpContext context)
+    /// <summary>Handles <c>PUT /v1/kv/KEY</c>.</summary>
+    private ValueTask<Problem?> PutAsync(HttpContext context, ApiRequest request)
     {
-        string method = context.Request.Method;
-        if (
-            !HttpMethods.IsPut(method)
-            && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
-        )
-        {
-            return new Problem(ProblemType.InvalidRequest, $"A {method} here must not have a body.");
-        }
-
-        return null;
+        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
+            ?? KeyQuery.Put.CheckApplies(request.Target);
+        return refused is null ? _writes.PutAsync(context, new KvRequest(request, key)) : new(refused);
     }
 
-    private static Problem? CheckForm(KvRequest request, string method)
+    /// <summary>Handles <c>DELETE /v1/kv/KEY</c>.</summary>
+    private ValueTask<Problem?> DeleteAsync(HttpContext context, ApiRequest request)
     {
-        RequestTarget target = request.Target;
-        bool hasKey = !request.Key.IsEmpty;
-        if (HttpMethods.IsPut(method))
+        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
+            ?? KeyQuery.Delete.CheckApplies(request.Target)
+            ?? CheckNoBody(context);
+        return refused is null ? _writes.DeleteAsync(context, new KvRequest(request, key)) : new(refused);
+    }
+
+    /// <summary>Handles <c>GET /v1/kv</c>, whose query selects a range or one key.</summary>
+    private ValueTask<Problem?> GetByQueryAsync(HttpContext context, ApiRequest request)
+    {
+        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
+            ?? (key.IsEmpty ? KeyQuery.List : KeyQuery.Get).CheckApplies(request.Target)
+            ?? CheckNoBody(context);
+        if (refused is not null)
         {
-            return hasKey ? KeyQuery.Put.CheckApplies(target) : NoKey;
+            return new(refused);
         }
 
-        if (!HttpMethods.IsDelete(method))
+        KvRequest parsed = new(request, key);
+        return key.IsEmpty ? _lists.ListAsync(context, parsed) : _reads.GetAsync(context, parsed);
+    }
+
+    /// <summary>Handles <c>PUT /v1/kv</c>, whose query must name a key.</summary>
+    private ValueTask<Problem?> PutByQueryAsync(HttpContext context, ApiRequest request)
+    {
+        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
+            ?? (key.IsEmpty ? NoKey : KeyQuery.Put.CheckApplies(request.Target));
+        return refused is null ? _writes.PutAsync(context, new KvRequest(request, key)) : new(refused);
+    }
+
+    /// <summary>Handles <c>DELETE /v1/kv</c>, whose query selects a range or one key.</summary>
+    private ValueTask<Problem?> DeleteByQueryAsync(HttpContext context, ApiRequest request)
+    {
+        Problem? refused = KvRequest.Parse(request.Target, out ReadOnlyMemory<byte> key)
+            ?? (key.IsEmpty ? CheckRangeToDelete(request.Target) : KeyQuery.Delete.CheckApplies(request.Target))
+            ?? CheckNoBody(context);
+        if (refused is not null)
         {
-            return (hasKey ? KeyQuery.Get : KeyQuery.List).CheckApplies(target);
+            return new(refused);
         }
 
-        if (hasKey)
-        {
-            return KeyQuery.Delete.CheckApplies(target);
-        }
+        KvRequest parsed = new(request, key);
+        return key.IsEmpty ? _writes.DeleteRangeAsync(context, parsed) : _writes.DeleteAsync(context, parsed);
+    }
 
+    private static Problem? CheckNoBody(HttpContext context) =>
+        context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
+            ? new Problem(ProblemType.InvalidRequest, $"A {context.Request.Method} here must not have a body.")
+            : null;
+
+    private static Problem? CheckRangeToDelete(RequestTarget target)
+    {
         if (
             Parameters.Prefix.Of(target) is { Length: > 0 }
             || Parameters.Start.Of(target) is { Length: > 0 }

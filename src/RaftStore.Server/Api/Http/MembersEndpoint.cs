@@ -20,10 +20,10 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             .MapPost("/v1/cluster/members", AddAsync)
             .Describe<AddMemberRequest, MemberChangeResponse>("Add a member as a learner", [Parameters.Force]);
         routes
-            .MapPatch("/v1/cluster/members/{member}", ChangeAsync)
+            .MapPatch("/v1/cluster/members/{member}", MoveAsync)
             .Describe<UpdateMemberRequest, MemberChangeResponse>("Change a member's addresses", [Parameters.Force]);
         routes
-            .MapDelete("/v1/cluster/members/{member}", ChangeAsync)
+            .MapDelete("/v1/cluster/members/{member}", RemoveAsync)
             .Describe<MemberChangeResponse>("Remove a member", [Parameters.Force]);
         routes
             .MapPost("/v1/cluster/members/{member}/promote", PromoteAsync)
@@ -50,17 +50,15 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             ? ValueTask.FromResult<Problem?>(unknown)
             : AddAsync(context, request, id);
 
-    /// <summary>Changes a member's addresses, or removes it.</summary>
-    private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request)
+    /// <summary>Removes a member.</summary>
+    private async ValueTask<Problem?> RemoveAsync(HttpContext context, ApiRequest request) =>
+        members.Find(MemberIn(request.Target), out NodeId id)
+        ?? Respond(context, await members.RemoveAsync(request.Call, id, Parameters.Force.IsSet(request.Target)));
+
+    /// <summary>Changes a member's addresses.</summary>
+    private async ValueTask<Problem?> MoveAsync(HttpContext context, ApiRequest request)
     {
         bool force = Parameters.Force.IsSet(request.Target);
-        NodeId id = NodeId.None;
-        if (HttpMethods.IsDelete(context.Request.Method))
-        {
-            return members.Find(MemberIn(request.Target), out id)
-                ?? Respond(context, await members.RemoveAsync(request.Call, id, force));
-        }
-
         (UpdateMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<UpdateMemberRequest>(
             context,
             request
@@ -68,7 +66,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         string? peer = null;
         return invalid
             ?? MembersJson.ValidateAddresses(body.Peer, body.Client, out peer)
-            ?? members.Find(MemberIn(request.Target), out id)
+            ?? members.Find(MemberIn(request.Target), out NodeId id)
             ?? Respond(context, await members.MoveAsync(request.Call, id, peer, body.Client, force));
     }
 

@@ -17,25 +17,20 @@ internal sealed class SettingsEndpoint(
     {
         RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "settings", RequiredPermission.Settings);
         routes
-            .MapGetAndHead("/v1/cluster/settings", HandleAsync)
+            .MapGetAndHead("/v1/cluster/settings", GetAsync)
             .Describe<Dictionary<string, JsonElement>>("Read the replicated settings", [Parameters.Consistency]);
         routes
-            .MapPatch("/v1/cluster/settings", HandleAsync)
+            .MapPatch("/v1/cluster/settings", ChangeAsync)
             .Describe<Dictionary<string, JsonElement>, Dictionary<string, JsonElement>>(
                 "Change replicated settings atomically"
             );
     }
 
-    private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
-    {
-        if (!HttpMethods.IsPatch(context.Request.Method))
-        {
-            return Write(
-                context,
-                await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target)))
-            );
-        }
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) =>
+        Write(context, await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target))));
 
+    private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request)
+    {
         (Dictionary<string, JsonElement> body, Problem? invalid) = await bodies.ReadJsonAsync<
             Dictionary<string, JsonElement>
         >(context, request, SettingsJson.Limits);

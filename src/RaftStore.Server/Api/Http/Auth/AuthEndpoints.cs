@@ -46,13 +46,13 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         RouteGroupBuilder user = routes
             .MapGroup("")
             .RequirePermission(RequiredPermission.Auth | RequiredPermission.OrSelf);
-        user.MapGetAndHead("/v1/auth/users/{name}", HandleUserAsync).Describe<UserInfo>("Read a user");
-        user.MapPut("/v1/auth/users/{name}", HandleUserAsync)
+        user.MapGetAndHead("/v1/auth/users/{name}", GetUserAsync).Describe<UserInfo>("Read a user");
+        user.MapPut("/v1/auth/users/{name}", PutUserAsync)
             .Describe<PutUserRequest, NameResponse>(
                 "Create or change a user",
                 [Parameters.IfMatch, Parameters.IfNoneMatch]
             );
-        user.MapDelete("/v1/auth/users/{name}", HandleUserAsync).Describe<NameResponse>("Delete a user");
+        user.MapDelete("/v1/auth/users/{name}", DeleteUserAsync).Describe<NameResponse>("Delete a user");
 
         routes
             .MapGetAndHead(
@@ -60,11 +60,11 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
                 auth.Show(common, rules => new RoleList([.. rules.Roles.Select(AuthJson.ToRoleInfo)]))
             )
             .Describe<RoleList>("List the roles");
-        routes.MapGetAndHead("/v1/auth/roles/{name}", HandleRoleAsync).Describe<RoleInfo>("Read a role");
+        routes.MapGetAndHead("/v1/auth/roles/{name}", GetRoleAsync).Describe<RoleInfo>("Read a role");
         routes
-            .MapPut("/v1/auth/roles/{name}", HandleRoleAsync)
+            .MapPut("/v1/auth/roles/{name}", PutRoleAsync)
             .Describe<PutRoleRequest, NameResponse>("Create or change a role");
-        routes.MapDelete("/v1/auth/roles/{name}", HandleRoleAsync).Describe<NameResponse>("Delete a role");
+        routes.MapDelete("/v1/auth/roles/{name}", DeleteRoleAsync).Describe<NameResponse>("Delete a role");
 
         routes
             .MapGetAndHead("/v1/auth/tokens", auth.Show(common, AuthJson.ToTokenList))
@@ -95,82 +95,117 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return refused ?? Write(context, AuthJson.ToResponse(made!));
     }
 
-    /// <summary>Handles <c>/v1/auth/users/{name}</c>.</summary>
-    private async ValueTask<Problem?> HandleUserAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>GET /v1/auth/users/{name}</c>.</summary>
+    private async ValueTask<Problem?> GetUserAsync(HttpContext context, ApiRequest request)
     {
         if (NameIn(request, out string name) is { } malformed)
         {
-            // This error tells that there is no such user.
-            return (await auth.ReadAsync(request.Call with { Permission = RequiredPermission.Auth })).Problem
-                ?? malformed;
+            return await RefuseUserNameAsync(request, malformed);
         }
 
-        if (HttpMethods.IsPut(context.Request.Method))
+        ServiceCallContext call = request.Call with { Permission = RequiredPermission.Auth };
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(call);
+        if (refused is not null)
         {
-            (PutUserRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutUserRequest>(context, request);
-            return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition)
-                ?? invalid
-                ?? await auth.PutUserAsync(request.Call, name, body.Password, body.Roles, condition.Kind)
-                ?? Write(context, new NameResponse(name));
+            return refused;
+        }
+
+        return (rules!.FindUser(name) ?? rules.FindPerson(name)) is { } user
+            ? Write(context, AuthJson.ToUserInfo(user))
+            : NoUser(name);
+    }
+
+    /// <summary>Handles <c>PUT /v1/auth/users/{name}</c>.</summary>
+    private async ValueTask<Problem?> PutUserAsync(HttpContext context, ApiRequest request)
+    {
+        if (NameIn(request, out string name) is { } malformed)
+        {
+            return await RefuseUserNameAsync(request, malformed);
+        }
+
+        (PutUserRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutUserRequest>(context, request);
+        return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition)
+            ?? invalid
+            ?? await auth.PutUserAsync(request.Call, name, body.Password, body.Roles, condition.Kind)
+            ?? Write(context, new NameResponse(name));
+    }
+
+    /// <summary>Handles <c>DELETE /v1/auth/users/{name}</c>.</summary>
+    private async ValueTask<Problem?> DeleteUserAsync(HttpContext context, ApiRequest request)
+    {
+        if (NameIn(request, out string name) is { } malformed)
+        {
+            return await RefuseUserNameAsync(request, malformed);
         }
 
         request = request with { Permission = RequiredPermission.Auth };
-        if (HttpMethods.IsDelete(context.Request.Method))
-        {
-            return await RemoveAsync(
-                context,
-                request,
-                name,
-                rules => rules.FindUser(name) ?? rules.FindPerson(name),
-                NoUser(name)
-            );
-        }
-
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused
-            ?? (
-                (rules!.FindUser(name) ?? rules.FindPerson(name)) is { } user
-                    ? Write(context, AuthJson.ToUserInfo(user))
-                    : NoUser(name)
-            );
+        return await RemoveAsync(
+            context,
+            request,
+            name,
+            rules => rules.FindUser(name) ?? rules.FindPerson(name),
+            NoUser(name)
+        );
     }
 
-    /// <summary>Handles <c>/v1/auth/roles/{name}</c>.</summary>
-    private async ValueTask<Problem?> HandleRoleAsync(HttpContext context, ApiRequest request)
+    /// <summary>
+    /// The error for a malformed name reveals that there is no such user, so only a caller who may list users gets it.
+    /// </summary>
+    private async ValueTask<Problem?> RefuseUserNameAsync(ApiRequest request, Problem malformed) =>
+        (await auth.ReadAsync(request.Call with { Permission = RequiredPermission.Auth })).Problem ?? malformed;
+
+    /// <summary>Handles <c>GET /v1/auth/roles/{name}</c>.</summary>
+    private async ValueTask<Problem?> GetRoleAsync(HttpContext context, ApiRequest request)
     {
         if (NameIn(request, out string name) is { } malformed)
         {
             return malformed;
         }
 
-        bool isPut = HttpMethods.IsPut(context.Request.Method);
-        if (name == AuthRole.Root && isPut)
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
+        if (refused is not null)
+        {
+            return refused;
+        }
+
+        return rules!.FindRole(name) is { } role ? Write(context, AuthJson.ToRoleInfo(role)) : NoRole(name);
+    }
+
+    /// <summary>Handles <c>PUT /v1/auth/roles/{name}</c>.</summary>
+    private async ValueTask<Problem?> PutRoleAsync(HttpContext context, ApiRequest request)
+    {
+        if (NameIn(request, out string name) is { } malformed)
+        {
+            return malformed;
+        }
+
+        if (name == AuthRole.Root)
         {
             return new Problem(ProblemType.AuthConflict, "The role 'root' may do everything and cannot be changed.");
         }
 
-        if (isPut)
+        (PutRoleRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutRoleRequest>(context, request);
+        AuthRole changed = null!;
+        return invalid
+            ?? AuthJson.Validate(body, name, out changed)
+            ?? await auth.ChangeAsync(request.Call, rules => AuthChangeResult.Put(rules, changed))
+            ?? Write(context, new NameResponse(name));
+    }
+
+    /// <summary>Handles <c>DELETE /v1/auth/roles/{name}</c>.</summary>
+    private async ValueTask<Problem?> DeleteRoleAsync(HttpContext context, ApiRequest request)
+    {
+        if (NameIn(request, out string name) is { } malformed)
         {
-            (PutRoleRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutRoleRequest>(context, request);
-            AuthRole changed = null!;
-            return invalid
-                ?? AuthJson.Validate(body, name, out changed)
-                ?? await auth.ChangeAsync(request.Call, rules => AuthChangeResult.Put(rules, changed))
-                ?? Write(context, new NameResponse(name));
+            return malformed;
         }
 
-        if (HttpMethods.IsDelete(context.Request.Method))
-        {
-            return await auth.ChangeAsync(request.Call, rules =>
-                rules.FindRole(name) is { } role
-                    ? AuthService.RemoveRole(rules, role)
-                    : new AuthChangeResult(null, NoRole(name))
-            ) ?? Write(context, new NameResponse(name));
-        }
-
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused
-            ?? (rules!.FindRole(name) is { } found ? Write(context, AuthJson.ToRoleInfo(found)) : NoRole(name));
+        Problem? refused = await auth.ChangeAsync(request.Call, rules =>
+            rules.FindRole(name) is { } role
+                ? AuthService.RemoveRole(rules, role)
+                : new AuthChangeResult(null, NoRole(name))
+        );
+        return refused ?? Write(context, new NameResponse(name));
     }
 
     /// <summary>Handles <c>POST /v1/auth/tokens</c>.</summary>

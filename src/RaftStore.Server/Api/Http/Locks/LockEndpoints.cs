@@ -15,51 +15,57 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
     {
         RouteGroupBuilder routes = app.MapApiGroup("Locks", "locks", RequiredPermission.Keys);
         routes
-            .MapGet("/v1/locks/{**name}", HandleAsync)
+            .MapGet("/v1/locks/{**name}", GetAsync)
             .AsLongRunning()
             .Describe<LockInfo>(
                 "Show who holds a lock, or wait until a detached claim holds it",
                 [Parameters.Consistency, Parameters.ClaimLease, Parameters.Wait]
             );
         routes
-            .MapPost("/v1/locks/{**name}", HandleAsync)
+            .MapPost("/v1/locks/{**name}", AcquireAsync)
             .AsLongRunning()
             .WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
             .Describe<AcquireLockRequest, LockInfo>("Acquire a lock");
         routes
-            .MapDelete("/v1/locks/{**name}", HandleAsync)
+            .MapDelete("/v1/locks/{**name}", ReleaseAsync)
             .Describe<NameResponse>("Release a lock", [Parameters.Token]);
     }
 
-    private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    /// <summary>Reads the lock's name from the path.</summary>
+    /// <returns>The error, or null.</returns>
+    private static Problem? NameIn(ApiRequest request, out byte[] name)
     {
         if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string text))
         {
-            return ValueTask.FromResult<Problem?>(
-                new Problem(
-                    ProblemType.InvalidKey,
-                    $"A lock's name has 1 to {LockClaim.MaxTextBytes} bytes of UTF-8, percent-encoded, and no zero byte."
-                )
+            name = [];
+            return new Problem(
+                ProblemType.InvalidKey,
+                $"A lock's name has 1 to {LockClaim.MaxTextBytes} bytes of UTF-8, percent-encoded, and no zero byte."
             );
         }
 
-        byte[] name = Encoding.UTF8.GetBytes(text);
-        if (HttpMethods.IsPost(context.Request.Method))
-        {
-            return AcquireAsync(context, request, name);
-        }
+        name = Encoding.UTF8.GetBytes(text);
+        return null;
+    }
 
-        if (HttpMethods.IsDelete(context.Request.Method))
+    private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    {
+        if (NameIn(request, out byte[] name) is { } malformed)
         {
-            return ReleaseAsync(context, request, name);
+            return new(malformed);
         }
 
         bool waits = Parameters.ClaimLease.IsIn(request.Target) || Parameters.Wait.IsIn(request.Target);
-        return waits ? WaitAsync(context, request, name) : GetAsync(context, request, name);
+        return waits ? WaitAsync(context, request, name) : ShowHolderAsync(context, request, name);
     }
 
-    private async ValueTask<Problem?> AcquireAsync(HttpContext context, ApiRequest request, byte[] name)
+    private async ValueTask<Problem?> AcquireAsync(HttpContext context, ApiRequest request)
     {
+        if (NameIn(request, out byte[] name) is { } malformed)
+        {
+            return malformed;
+        }
+
         (AcquireLockRequest body, Problem? unreadable) = await bodies.ReadJsonAsync<AcquireLockRequest>(
             context,
             request
@@ -132,8 +138,13 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
         return common.WriteJson(response, new LockInfo(name, Token: 0, claim.Lease));
     }
 
-    private async ValueTask<Problem?> ReleaseAsync(HttpContext context, ApiRequest request, byte[] name)
+    private async ValueTask<Problem?> ReleaseAsync(HttpContext context, ApiRequest request)
     {
+        if (NameIn(request, out byte[] name) is { } malformed)
+        {
+            return malformed;
+        }
+
         if (Parameters.Token.Of(request.Target) is not { } token)
         {
             return Parameters.Token.Malformed;
@@ -143,7 +154,7 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
         return refused ?? common.WriteJson(context.Response, new NameResponse(Encoding.UTF8.GetString(name)));
     }
 
-    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request, byte[] name)
+    private async ValueTask<Problem?> ShowHolderAsync(HttpContext context, ApiRequest request, byte[] name)
     {
         using ReadOutcome read = await store.ReadAsync(
             request.Call,
