@@ -6,7 +6,7 @@ using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Telemetry;
 
 namespace RaftStore.Daemon;
 

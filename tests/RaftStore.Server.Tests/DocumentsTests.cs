@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 

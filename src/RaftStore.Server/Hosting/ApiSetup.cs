@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using RaftStore.Node;
+using RaftStore.Server.Api;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Api.Http.Auth;
@@ -8,7 +9,10 @@ using RaftStore.Server.Api.Http.Leases;
 using RaftStore.Server.Api.Http.Locks;
 using RaftStore.Server.Api.Http.Transactions;
 using RaftStore.Server.Api.Http.Watches;
+using RaftStore.Server.Checks;
 using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
 
 namespace RaftStore.Server.Hosting;

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Routing.Patterns;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Middleware;
 

@@ -1,3 +1,6 @@
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
+
 namespace RaftStore.Server.Middleware;
 
 /// <summary>
@@ -28,7 +31,7 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
         common.Apply(response);
         response.StatusCode = StatusCodes.Status307TemporaryRedirect;
         response.Headers.Location = address + request.Target.PathAndQuery;
-        ReadOnlySpan<byte> outcome = WriteGuardMiddleware.IsIdempotent(context.Request)
+        ReadOnlySpan<byte> outcome = WriteGuardHeaders.IsIdempotent(context.Request)
             ? "{\"outcome\":\"unknown\"}"u8
             : "{\"outcome\":\"not-applied\"}"u8;
         FixedLengthBody.Write(

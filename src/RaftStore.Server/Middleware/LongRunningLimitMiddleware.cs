@@ -1,5 +1,7 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Watches;
 

@@ -3,7 +3,12 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
+using RaftStore.Server.Checks;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
+using RaftStore.Server.Telemetry;
 using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Middleware;

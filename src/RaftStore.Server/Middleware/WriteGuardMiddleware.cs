@@ -1,22 +1,14 @@
 using Microsoft.Extensions.Primitives;
 using RaftStore.Contracts;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
+using static RaftStore.Server.Requests.WriteGuardHeaders;
 
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Parses the idempotency and fencing headers of a write into <see cref="ApiRequest.Guard"/>.</summary>
 internal sealed class WriteGuardMiddleware(RequestDelegate next)
 {
-    /// <summary>The header with the idempotency key.</summary>
-    public const string KeyHeader = "Idempotency-Key";
-
-    /// <summary>The header with a lock's name and fencing token.</summary>
-    public const string FenceHeader = "RaftStore-Fence";
-
-    /// <summary>
-    /// The header with which a client acknowledges the write results that it has received in its session.
-    /// </summary>
-    public const string AckHeader = "RaftStore-Session-Ack";
-
     /// <summary>
     /// True if a request may have the idempotency and fencing headers. Idempotency and fencing headers are allowed on
     /// writes to the store, but not on changes to members or accounts.
@@ -25,9 +17,6 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next)
         ProblemWriter.IsWrite(method)
         && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings))
             != RequiredPermission.None;
-
-    /// <summary>True if a request has an idempotency key, and therefore may be a retry.</summary>
-    public static bool IsIdempotent(HttpRequest request) => request.Headers.ContainsKey(KeyHeader);
 
     /// <summary>Passes the request on, unless one of those headers is wrong.</summary>
     public Task InvokeAsync(HttpContext context)

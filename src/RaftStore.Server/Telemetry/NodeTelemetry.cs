@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Node;
-using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Telemetry;
 

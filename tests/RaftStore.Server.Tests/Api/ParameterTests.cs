@@ -1,5 +1,5 @@
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 

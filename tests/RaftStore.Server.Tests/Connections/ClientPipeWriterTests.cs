@@ -9,7 +9,7 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Connections;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Tests.Connections;

@@ -12,7 +12,7 @@ using RaftStore.Raft.Membership;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Api.Http.Auth;
 using RaftStore.Server.Api.Http.Transactions;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Members;
 

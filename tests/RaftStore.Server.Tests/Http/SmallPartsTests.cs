@@ -4,7 +4,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Http;

@@ -1,5 +1,5 @@
 using System.Buffers;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Api;
 
 namespace RaftStore.Server.Tests.Middleware;
 

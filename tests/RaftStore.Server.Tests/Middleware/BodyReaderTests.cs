@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Limits;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Api;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Middleware;

@@ -1,6 +1,6 @@
 using System.Buffers.Text;
 using System.Text;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Tests.Middleware;
 

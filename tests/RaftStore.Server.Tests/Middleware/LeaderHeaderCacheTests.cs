@@ -1,7 +1,7 @@
 using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Tests.Middleware;
 

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Hosting;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 using RaftStore.Server.Telemetry;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;

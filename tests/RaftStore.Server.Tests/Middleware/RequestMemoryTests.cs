@@ -1,7 +1,8 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Api;
+using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 

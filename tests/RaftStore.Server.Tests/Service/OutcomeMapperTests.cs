@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Kv;
 using RaftStore.Node;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Responses;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Routing;
 using RaftStore.Server.Api.Etcd;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Support;

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Support;

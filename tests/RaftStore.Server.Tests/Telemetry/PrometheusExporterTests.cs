@@ -1,5 +1,4 @@
 using System.Diagnostics.Metrics;
-using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
 
 namespace RaftStore.Server.Tests.Telemetry;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using System.Text;
 using RaftStore.Etcd;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Telemetry;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Telemetry;

@@ -2,7 +2,8 @@ using System.Buffers.Binary;
 using DotNext.Buffers;
 using RaftStore.Backup.EtcdFiles;
 using RaftStore.Etcd;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Etcd;
 

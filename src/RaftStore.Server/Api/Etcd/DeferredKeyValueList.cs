@@ -3,7 +3,7 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Etcd;

@@ -1,5 +1,6 @@
 using Grpc.Core;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Etcd;

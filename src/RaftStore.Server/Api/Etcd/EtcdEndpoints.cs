@@ -2,7 +2,7 @@ using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Etcd;
 

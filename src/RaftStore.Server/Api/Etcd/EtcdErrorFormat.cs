@@ -1,7 +1,9 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.WebUtilities;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
+using RaftStore.Server.Telemetry;
 using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Api.Etcd;

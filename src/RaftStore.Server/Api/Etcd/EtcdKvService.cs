@@ -3,7 +3,8 @@ using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Node;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Etcd;

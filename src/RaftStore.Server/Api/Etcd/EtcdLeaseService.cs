@@ -3,7 +3,7 @@ using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Connections;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 using RaftStore.Services.Leases;
 
 namespace RaftStore.Server.Api.Etcd;

@@ -1,6 +1,8 @@
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Checks;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,7 +1,9 @@
 using DotNext.Buffers;
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Etcd;
 

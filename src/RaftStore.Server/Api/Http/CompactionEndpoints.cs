@@ -1,5 +1,6 @@
 using RaftStore.Contracts;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,7 +1,8 @@
 using RaftStore.Cluster.Faults;
 using RaftStore.Contracts;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http;
 

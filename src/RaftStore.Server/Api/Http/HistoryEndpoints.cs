@@ -1,9 +1,11 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv.History;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.History;
-using static RaftStore.Server.Middleware.Parameters;
+using static RaftStore.Server.Requests.Parameters;
 
 namespace RaftStore.Server.Api.Http;
 

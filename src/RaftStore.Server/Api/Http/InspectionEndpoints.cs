@@ -1,7 +1,9 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv.History;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Fairness;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;

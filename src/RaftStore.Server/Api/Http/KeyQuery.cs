@@ -1,6 +1,6 @@
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
-using static RaftStore.Server.Middleware.Parameters;
+using RaftStore.Server.Requests;
+using static RaftStore.Server.Requests.Parameters;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Contracts;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http;
 

@@ -1,6 +1,8 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Http;

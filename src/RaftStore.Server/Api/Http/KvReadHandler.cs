@@ -3,7 +3,9 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Kv.History;
 using RaftStore.Node;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.History;
 
 namespace RaftStore.Server.Api.Http;

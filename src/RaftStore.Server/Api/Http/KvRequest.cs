@@ -1,4 +1,4 @@
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Http;
 

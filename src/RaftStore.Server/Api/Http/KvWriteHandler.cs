@@ -1,7 +1,8 @@
 using System.Runtime.CompilerServices;
 using System.Text.Unicode;
 using RaftStore.Node;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http;
 

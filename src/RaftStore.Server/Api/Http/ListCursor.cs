@@ -4,7 +4,8 @@ using System.IO.Hashing;
 using System.Security.Cryptography;
 using RaftStore.Kv;
 using RaftStore.Raft.Log;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
 using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Http;

@@ -1,6 +1,7 @@
 using RaftStore.Contracts;
 using RaftStore.Node;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Http;

@@ -1,4 +1,5 @@
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
 
 namespace RaftStore.Server.Api.Http;

@@ -1,6 +1,7 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http;
 

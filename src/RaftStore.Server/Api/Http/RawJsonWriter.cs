@@ -1,6 +1,6 @@
 using System.Buffers.Text;
 using System.Text.Encodings.Web;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 
 namespace RaftStore.Server.Api.Http;
 

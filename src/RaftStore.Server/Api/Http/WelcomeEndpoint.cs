@@ -1,4 +1,5 @@
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http;
 

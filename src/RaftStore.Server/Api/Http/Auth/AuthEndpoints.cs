@@ -1,5 +1,6 @@
 using RaftStore.Contracts;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Http.Auth;

@@ -1,7 +1,8 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Http.Auth;

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http.Extensions;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http.Dashboard;
 

@@ -3,7 +3,9 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using RaftStore.Cluster.Tls;
 using RaftStore.Contracts.Tls;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Checks;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http.Dashboard;
 

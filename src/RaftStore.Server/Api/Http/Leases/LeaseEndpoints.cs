@@ -1,7 +1,9 @@
 using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Leases;
 
 namespace RaftStore.Server.Api.Http.Leases;

@@ -1,5 +1,6 @@
 using RaftStore.Contracts;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Locks;
 

@@ -1,6 +1,8 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

@@ -1,6 +1,6 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

@@ -1,7 +1,7 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 using RaftStore.Services.Fairness;
 using KvItem = RaftStore.Kv.KvItem;
 

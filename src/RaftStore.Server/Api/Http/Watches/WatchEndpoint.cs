@@ -1,7 +1,9 @@
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;

@@ -1,7 +1,7 @@
 using DotNext.Buffers;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;
