@@ -3,7 +3,12 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
+using RaftStore.Server.Checks;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
+using RaftStore.Server.Telemetry;
 using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Middleware;
@@ -88,14 +93,16 @@ internal sealed class RequestScope(
         }
     }
 
-    private static string OutcomeOf(HttpContext context, ApiRequest request) =>
-        request.Problem?.Type.Name
-        ?? request.Policy.ErrorFormat?.OutcomeOf(context)
-        ?? (
-            context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status
-                ? status.ToString(CultureInfo.InvariantCulture)
-                : "ok"
-        );
+    private static string OutcomeOf(HttpContext context, ApiRequest request)
+    {
+        if ((request.Problem?.Type.Name ?? request.Policy.ErrorFormat?.OutcomeOf(context)) is { } error)
+        {
+            return error;
+        }
+
+        int status = context.Response.StatusCode;
+        return status >= StatusCodes.Status400BadRequest ? status.ToString(CultureInfo.InvariantCulture) : "ok";
+    }
 
     private static bool IsCutOff(HttpContext context) =>
         context.Features.Get<ClientPipeWriter>() is { IsEvicted: true };

@@ -2,7 +2,8 @@ using System.Buffers.Binary;
 using DotNext.Buffers;
 using RaftStore.Backup.EtcdFiles;
 using RaftStore.Etcd;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -125,7 +126,8 @@ internal sealed class ChunkedGrpcResponse
     /// </summary>
     private void AddField(int field, Action addMessage)
     {
-        (int position, long before) = (_parts.Count, _length);
+        int position = _parts.Count;
+        long before = _length;
         _parts.Add(default);
         addMessage();
 

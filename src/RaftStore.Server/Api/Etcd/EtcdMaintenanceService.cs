@@ -5,7 +5,8 @@ using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Node;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Server.Telemetry;
 using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
@@ -211,8 +212,13 @@ internal sealed class EtcdMaintenanceService(
     /// The store's size, in a form that is safe to show to any caller. With authentication enabled, the size is rounded
     /// up to whole MiB to hide the lengths of values.
     /// </summary>
-    private long PublicSize() =>
-        node.View is not { } view ? 0
-        : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20
-        : view.UsedBytes;
+    private long PublicSize()
+    {
+        if (node.View is not { } view)
+        {
+            return 0;
+        }
+
+        return view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
+    }
 }

@@ -4,7 +4,8 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -183,11 +184,20 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 .Append(0)
                 .Max();
         bytes *= isJson ? JsonFactor : 1;
-        Problem? refused =
-            !isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes
-                ? new Problem(ProblemType.RangeTooLarge, "")
-            : heldBytes > ResponseMemoryLimiter.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes)
-            : await budget.Responses.HoldAsync(context, bytes);
+        Problem? refused;
+        if (!isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes)
+        {
+            refused = new Problem(ProblemType.RangeTooLarge, "");
+        }
+        else if (heldBytes > ResponseMemoryLimiter.ChunkBytes)
+        {
+            refused = budget.Responses.HoldOrRefuse(context, bytes);
+        }
+        else
+        {
+            refused = await budget.Responses.HoldAsync(context, bytes);
+        }
+
         if (refused is not null)
         {
             throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);

@@ -1,9 +1,11 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv.History;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.History;
-using static RaftStore.Server.Middleware.Parameters;
+using static RaftStore.Server.Requests.Parameters;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -243,7 +245,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         (long From, long To) revisions
     )
     {
-        (bool keysOnly, bool utf8) = (KeysOnly.IsSet(target), IsUtf8(target));
+        bool keysOnly = KeysOnly.IsSet(target);
+        bool utf8 = IsUtf8(target);
         common.Apply(response, reader.View.Revision);
         response.ContentType = MediaTypes.Json;
         PipeWriter writer = response.BodyWriter;

@@ -1,7 +1,9 @@
 using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Middleware;
+using RaftStore.Server.Overload;
+using RaftStore.Server.Requests;
+using RaftStore.Server.Responses;
 using RaftStore.Services.Leases;
 
 namespace RaftStore.Server.Api.Http.Leases;
@@ -105,11 +107,12 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, Commo
     {
         PipeWriter writer = response.BodyWriter;
         bool plain = utf8 && lease.Keys.Take(limit).All(key => Utf8.IsValid(key));
-        writer.Write(
-            !utf8 ? ",\"keys\":"u8
-            : plain ? ",\"encoding\":\"utf8\",\"keys\":"u8
-            : ",\"encoding\":\"base64\",\"keys\":"u8
-        );
+        if (utf8)
+        {
+            writer.Write(plain ? ",\"encoding\":\"utf8\""u8 : ",\"encoding\":\"base64\""u8);
+        }
+
+        writer.Write(",\"keys\":"u8);
         await WriteLimitedAsync(response, lease.Keys.Take(limit), lease.Keys.Count > limit, key =>
         {
             writer.WriteShortString(key, plain);
