@@ -131,9 +131,8 @@ internal sealed class PrometheusExporter : IDisposable
 
         public void Write(StringBuilder text, MetricAlias? alias = null)
         {
-            (string name, string? help) = alias is null
-                ? (Name, instrument.Description)
-                : (alias.Name, $"Another name for `{Name}`.");
+            string name = alias?.Name ?? Name;
+            string? help = alias is null ? instrument.Description : $"Another name for `{Name}`.";
             text.Append(CultureInfo.InvariantCulture, $"# HELP {name} {help}\n# TYPE {name} {_type}\n");
             if (instrument is Counter<long> or UpDownCounter<long> && _series.Dictionary.IsEmpty)
             {
