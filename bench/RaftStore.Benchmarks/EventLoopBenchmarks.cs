@@ -12,7 +12,7 @@ public class EventLoopBenchmarks
     /// <summary>Concurrent requests, all from one thread.</summary>
     private const int Together = 1000;
 
-    private readonly ValueTask<WriteOutcome>[] _writes = new ValueTask<WriteOutcome>[Together];
+    private readonly ValueTask<ProposalOutcome>[] _writes = new ValueTask<ProposalOutcome>[Together];
     private readonly ValueTask<RefusalReason>[] _reads = new ValueTask<RefusalReason>[Together];
     private TemporaryDirectory? _directory;
     private InProcessCluster? _cluster;
@@ -90,7 +90,7 @@ public class EventLoopBenchmarks
         _directory!.Dispose();
     }
 
-    private static void Check(WriteOutcome outcome)
+    private static void Check(ProposalOutcome outcome)
     {
         if (outcome.Certainty != WriteCertainty.Applied)
         {

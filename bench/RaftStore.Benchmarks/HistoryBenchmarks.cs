@@ -38,7 +38,7 @@ public class HistoryBenchmarks
     {
         ChangeLogPage page = new(
             _reader,
-            KeyRange.From(default),
+            KvRange.From(default),
             since: 0,
             until: Revisions / 2,
             maxRevisions: 100,
@@ -55,7 +55,7 @@ public class HistoryBenchmarks
     {
         DiffPage page = new(
             _reader,
-            KeyRange.From(default),
+            KvRange.From(default),
             (_reader.View.Revision - 100, _reader.View.Revision),
             maxKeys: 100,
             keysOnly: true

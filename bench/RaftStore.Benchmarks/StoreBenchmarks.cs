@@ -82,7 +82,7 @@ public class StoreBenchmarks
     public long List100()
     {
         using KvReader reader = _store.OpenReader()!;
-        RangeCursor cursor = reader.Read(new RangeQuery(KeyRange.From(_keys[Next()])) { Limit = ListedKeys });
+        RangeCursor cursor = reader.Read(new RangeQuery(KvRange.From(_keys[Next()])) { Limit = ListedKeys });
         cursor.TryCount(out long count);
         return cursor.Items().Count() + count;
     }

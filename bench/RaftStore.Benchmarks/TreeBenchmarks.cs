@@ -53,7 +53,7 @@ public class TreeBenchmarks
     public bool Get() => _store.Find(_keys[Next()]).IsLive;
 
     [Benchmark]
-    public long CountRest() => _store.CountLive(KeyRange.From(_keys[Next()]));
+    public long CountRest() => _store.CountLive(KvRange.From(_keys[Next()]));
 
     /// <summary>The same at a revision that is a thousand changes old.</summary>
     [Benchmark]
@@ -61,7 +61,7 @@ public class TreeBenchmarks
     {
         RangeCount count = new(
             _store,
-            KeyRange.From(_keys[Next()]),
+            KvRange.From(_keys[Next()]),
             ChangeId.EndOf(_revision - ChangesSince),
             new CostMeter()
         );

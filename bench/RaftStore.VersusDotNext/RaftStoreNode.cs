@@ -97,7 +97,7 @@ internal sealed class RaftStoreNode : IContender
             return
             [
                 .. reader
-                    .Read(new RangeQuery(KeyRange.From(default)))
+                    .Read(new RangeQuery(KvRange.From(default)))
                     .Items()
                     .Select(item => BinaryPrimitives.ReadInt64BigEndian(item.Key.Span)),
             ];
@@ -120,7 +120,7 @@ internal sealed class RaftStoreNode : IContender
     {
         byte[] key = new byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(key, number);
-        WriteOutcome outcome = await _replica.WriteAsync(
+        ProposalOutcome outcome = await _replica.WriteAsync(
             PutCommand.Encode(key, new byte[256]),
             NodeClock.SystemMs + WriteTimeoutMs
         );

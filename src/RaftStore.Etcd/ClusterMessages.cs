@@ -6,7 +6,7 @@ namespace RaftStore.Etcd;
 // From etcd's rpc.proto. etcd's clients depend on every field number and every name.
 
 [ProtoContract]
-public sealed record Member
+public sealed record EtcdMember
 {
     [ProtoMember(1)]
     [JsonPropertyName("ID")]
@@ -47,10 +47,10 @@ public sealed record MemberAddResponse
     public ResponseHeader? Header { get; init; }
 
     [ProtoMember(2)]
-    public Member? Member { get; init; }
+    public EtcdMember? Member { get; init; }
 
     [ProtoMember(3)]
-    public List<Member>? Members { get; init; }
+    public List<EtcdMember>? Members { get; init; }
 }
 
 /// <summary>Identifies the member to remove or promote.</summary>
@@ -89,5 +89,5 @@ public sealed record MembersResponse
     public ResponseHeader? Header { get; init; }
 
     [ProtoMember(2)]
-    public List<Member>? Members { get; init; }
+    public List<EtcdMember>? Members { get; init; }
 }

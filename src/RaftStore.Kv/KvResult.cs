@@ -150,7 +150,7 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 ///     each part, as a result of its own
 /// </code>
 /// </remarks>
-public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
+public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, StoredItem? Previous)
 {
     /// <summary>
     /// The longest encoded result, in bytes: its items, and a header for each operation. A result above this size is
@@ -348,10 +348,10 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             return false;
         }
 
-        KvItem? previous = null;
+        StoredItem? previous = null;
         if (header[2] == 1)
         {
-            if (!TryReadItem(ref source, out KvItem item))
+            if (!TryReadItem(ref source, out StoredItem item))
             {
                 return false;
             }
@@ -467,7 +467,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         return Previous is not null ? (byte)1 : (byte)0;
     }
 
-    private static void WriteItem(Span<byte> target, KvItem item)
+    private static void WriteItem(Span<byte> target, StoredItem item)
     {
         BinaryPrimitives.WriteInt32LittleEndian(target, item.Key.Length);
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], item.Value.Length);
@@ -476,7 +476,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         item.Value.Span.CopyTo(target[(ItemHeaderBytes + item.Key.Length)..]);
     }
 
-    private static bool TryReadItem(ref ReadOnlySpan<byte> source, out KvItem item)
+    private static bool TryReadItem(ref ReadOnlySpan<byte> source, out StoredItem item)
     {
         item = default;
         if (source.Length < ItemHeaderBytes)
@@ -494,7 +494,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
 
         byte[] keyAndValue = rest[..(int)(keyBytes + valueBytes)].ToArray();
-        item = new KvItem(
+        item = new StoredItem(
             keyAndValue.AsMemory(0, (int)keyBytes),
             keyAndValue.AsMemory((int)keyBytes),
             CreateRevision: source.FieldAt(1),

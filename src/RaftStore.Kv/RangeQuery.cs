@@ -30,7 +30,7 @@ public readonly record struct RevisionBounds(long Min, long Max)
 
 /// <summary>A read of a range. Items are filtered by revision, then sorted, then cut to <see cref="Limit"/>.</summary>
 /// <param name="Range">The keys.</param>
-public readonly record struct RangeQuery(KeyRange Range)
+public readonly record struct RangeQuery(KvRange Range)
 {
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }

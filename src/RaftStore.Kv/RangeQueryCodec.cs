@@ -102,7 +102,7 @@ internal static class RangeQueryCodec
         ReadOnlySpan<byte> numbers = bytes[NumbersAt..];
         ReadOnlyMemory<byte> bounds = bytes[HeaderBytes..].ToArray();
         ReadOnlyMemory<byte> start = bounds[..BinaryPrimitives.ReadInt32LittleEndian(bytes[4..])];
-        query = new RangeQuery(hasEnd ? KeyRange.Between(start, bounds[start.Length..]) : KeyRange.From(start))
+        query = new RangeQuery(hasEnd ? KvRange.Between(start, bounds[start.Length..]) : KvRange.From(start))
         {
             Revision = numbers.FieldAt(0),
             Limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]),

@@ -7,13 +7,13 @@ namespace RaftStore.Kv;
 internal sealed class RangeSet
 {
     /// <summary>The ranges in order. No two ranges overlap or are adjacent.</summary>
-    private readonly KeyRange[] _parts;
+    private readonly KvRange[] _parts;
 
-    internal RangeSet(IEnumerable<KeyRange> ranges)
+    internal RangeSet(IEnumerable<KvRange> ranges)
     {
-        List<KeyRange> parts = [];
+        List<KvRange> parts = [];
         foreach (
-            KeyRange next in ranges
+            KvRange next in ranges
                 .Where(range => !range.IsEmpty)
                 .Select(FromFirstKey)
                 .OrderBy(range => range.Start, KeyOrder.Instance)
@@ -42,7 +42,7 @@ internal sealed class RangeSet
     /// The smallest possible key is <c>0x00</c>, so a range that starts at <c>0x00</c> equals a range with no lower
     /// bound.
     /// </summary>
-    private static KeyRange FromFirstKey(KeyRange range) =>
+    private static KvRange FromFirstKey(KvRange range) =>
         range.Start.Span is [0] ? range with { Start = default } : range;
 
     /// <summary>True if the set contains the key.</summary>
@@ -51,7 +51,7 @@ internal sealed class RangeSet
     /// <summary>
     /// True if the set contains every key of the range. An empty range is treated as the single key at its start.
     /// </summary>
-    internal bool Contains(KeyRange range)
+    internal bool Contains(KvRange range)
     {
         if (range.IsEmpty || Find(range.Start.Span) is not { } part)
         {
@@ -62,7 +62,7 @@ internal sealed class RangeSet
     }
 
     /// <summary>The parts of the set that lie within a range, in order.</summary>
-    internal IEnumerable<KeyRange> Within(KeyRange range)
+    internal IEnumerable<KvRange> Within(KvRange range)
     {
         for (
             int i = Math.Max(0, CountUpTo(range.Start.Span) - 1);
@@ -70,7 +70,7 @@ internal sealed class RangeSet
             i++
         )
         {
-            KeyRange part = range.Contains(_parts[i].Start.Span) ? _parts[i] : _parts[i] with { Start = range.Start };
+            KvRange part = range.Contains(_parts[i].Start.Span) ? _parts[i] : _parts[i] with { Start = range.Start };
             if (!part.IsEmpty)
             {
                 yield return range.Contains(part) ? part : part with { End = range.End };
@@ -79,7 +79,7 @@ internal sealed class RangeSet
     }
 
     /// <summary>The last range that starts at or before the key.</summary>
-    internal KeyRange? Find(ReadOnlySpan<byte> key) => CountUpTo(key) is > 0 and int count ? _parts[count - 1] : null;
+    internal KvRange? Find(ReadOnlySpan<byte> key) => CountUpTo(key) is > 0 and int count ? _parts[count - 1] : null;
 
     /// <summary>The number of ranges that start at or before the key.</summary>
     private int CountUpTo(ReadOnlySpan<byte> key)

@@ -204,7 +204,7 @@ public sealed class RaftStoreTestNode
     /// <summary>Drops all messages to and from these nodes, and no others.</summary>
     internal void Drop(string[] peers) =>
         _instance?.Host.Faults!.Change(_ =>
-            FaultPlan.None.With(new(peers, peers, new PeerFault(Drops: true, 0), null, null))
+            FaultPlan.None.With(new(peers, peers, new LinkFault(Drops: true, 0), null, null))
         );
 
     /// <summary>True if a majority has just confirmed that this node leads.</summary>

@@ -4,7 +4,7 @@ using RaftStore.Mutants;
 //        RaftStore.Mutants run [NAME …]
 try
 {
-    string repository = Repository.Root;
+    string repository = Checkout.Root;
     IReadOnlyList<KnownMutant> all = MutantList.ReadAll(repository);
     if (args is ["weave", var project, var target])
     {

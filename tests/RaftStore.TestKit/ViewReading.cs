@@ -27,7 +27,7 @@ public static class ViewReading
 
     extension(KvView view)
     {
-        public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item)
+        public bool TryGet(ReadOnlySpan<byte> key, long revision, out StoredItem item)
         {
             using KvReader reader = view.OpenReader();
             return reader.TryGet(key, revision, out item);
@@ -39,15 +39,15 @@ public static class ViewReading
             return reader.DeletedRevision(key, revision);
         }
 
-        public (List<KvItem> Items, long Count, bool More) Query(RangeQuery query)
+        public (List<StoredItem> Items, long Count, bool More) Query(RangeQuery query)
         {
             using KvReader reader = view.OpenReader();
             RangeCursor cursor = reader.Read(query);
             return ([.. cursor.Items()], cursor.Count(), cursor.More);
         }
 
-        public (List<KvItem> Items, long Count, bool More) List(
-            KeyRange range,
+        public (List<StoredItem> Items, long Count, bool More) List(
+            KvRange range,
             long revision,
             int limit = 0,
             bool reverse = false
@@ -63,9 +63,9 @@ public static class ViewReading
                     }
                 );
 
-        public List<KvItem> ItemsAt(long revision) => view.List(KeyRange.From(default), revision).Items;
+        public List<StoredItem> ItemsAt(long revision) => view.List(KvRange.From(default), revision).Items;
 
-        public long Count(KeyRange range, long revision) => view.List(range, revision, limit: 1).Count;
+        public long Count(KvRange range, long revision) => view.List(range, revision, limit: 1).Count;
 
         public KvResult Read(KvTransaction transaction)
         {
@@ -73,10 +73,10 @@ public static class ViewReading
             return reader.Read(transaction).Finish();
         }
 
-        public List<KvItem> ChangesAfter(long revision)
+        public List<StoredItem> ChangesAfter(long revision)
         {
             using KvReader reader = view.OpenReader();
-            List<KvItem> changes = [];
+            List<StoredItem> changes = [];
             reader.VisitChanges(revision, (in KvChangeSpan change) =>
             {
                 changes.Add(change.Item.ToItem());

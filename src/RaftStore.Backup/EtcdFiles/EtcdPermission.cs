@@ -17,13 +17,13 @@ public readonly record struct EtcdPermission(long Type, ReadOnlyMemory<byte> Key
     /// </returns>
     public static EtcdPermission? Of(KeyPermission permission)
     {
-        KeyRange keys = permission.Keys.Start.IsEmpty ? permission.Keys with { Start = new byte[1] } : permission.Keys;
+        KvRange keys = permission.Keys.Start.IsEmpty ? permission.Keys with { Start = new byte[1] } : permission.Keys;
         return keys.IsEmpty
             ? null
             : new EtcdPermission(
                 (long)permission.Access - 1,
                 keys.Start,
-                keys.IsSameAs(KeyRange.Only(keys.Start)) ? default : keys.End ?? new byte[1]
+                keys.IsSameAs(KvRange.Only(keys.Start)) ? default : keys.End ?? new byte[1]
             );
     }
 
@@ -34,7 +34,7 @@ public readonly record struct EtcdPermission(long Type, ReadOnlyMemory<byte> Key
     /// </returns>
     public KeyPermission? ToKeyPermission()
     {
-        KeyRange keys = ToKeyRange();
+        KvRange keys = ToKeyRange();
         if (Type is < 0 or > 2 || Key.IsEmpty || keys.IsEmpty)
         {
             return null;
@@ -43,13 +43,13 @@ public readonly record struct EtcdPermission(long Type, ReadOnlyMemory<byte> Key
         return new KeyPermission(keys, (KeyAccess)(Type + 1));
     }
 
-    private KeyRange ToKeyRange()
+    private KvRange ToKeyRange()
     {
         if (RangeEnd.IsEmpty)
         {
-            return KeyRange.Only(Key);
+            return KvRange.Only(Key);
         }
 
-        return RangeEnd.Span is [0] ? KeyRange.From(Key) : KeyRange.Between(Key, RangeEnd);
+        return RangeEnd.Span is [0] ? KvRange.From(Key) : KvRange.Between(Key, RangeEnd);
     }
 }

@@ -66,7 +66,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     ) =>
         (from, channel, frame) =>
         {
-            if (!TryFind(Plan.From, from, out PeerFault fault))
+            if (!TryFind(Plan.From, from, out LinkFault fault))
             {
                 return receive(from, channel, frame);
             }
@@ -108,7 +108,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
         }
     }
 
-    private bool TryFind(ImmutableSortedDictionary<string, PeerFault> faults, NodeId peer, out PeerFault fault)
+    private bool TryFind(ImmutableSortedDictionary<string, LinkFault> faults, NodeId peer, out LinkFault fault)
     {
         fault = default;
         return !faults.IsEmpty
@@ -117,7 +117,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     }
 
     /// <returns>False if the frame is dropped.</returns>
-    private bool Inject(PeerFault fault, int bytes, Action happen)
+    private bool Inject(LinkFault fault, int bytes, Action happen)
     {
         if (!fault.Drops && _delays.TryAdd(fault.DelayMs, bytes, happen))
         {
@@ -133,7 +133,7 @@ internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter,
     {
         public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
         {
-            if (!injector.TryFind(injector.Plan.To, to, out PeerFault fault))
+            if (!injector.TryFind(injector.Plan.To, to, out LinkFault fault))
             {
                 return transport.Send(to, channel, frame);
             }

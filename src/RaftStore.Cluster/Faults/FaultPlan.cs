@@ -8,7 +8,7 @@ namespace RaftStore.Cluster.Faults;
 /// <param name="DelayMs">
 /// Delay of frames that are not dropped, in milliseconds. Delayed frames keep their order.
 /// </param>
-internal readonly record struct PeerFault(bool Drops, int DelayMs)
+internal readonly record struct LinkFault(bool Drops, int DelayMs)
 {
     /// <summary>True if frames are neither dropped nor delayed.</summary>
     public bool IsNone => !Drops && DelayMs == 0;
@@ -23,18 +23,18 @@ internal sealed record FaultPlan
     /// <summary>The longest delay of a log write, in milliseconds.</summary>
     public const int MaxLogStallMs = 600_000;
 
-    private static readonly ImmutableSortedDictionary<string, PeerFault> NoFaults = ImmutableSortedDictionary.Create<
+    private static readonly ImmutableSortedDictionary<string, LinkFault> NoFaults = ImmutableSortedDictionary.Create<
         string,
-        PeerFault
+        LinkFault
     >(StringComparer.Ordinal);
 
     public static readonly FaultPlan None = new();
 
     /// <summary>Faults for frames that this node sends, by the receiver's name.</summary>
-    public ImmutableSortedDictionary<string, PeerFault> To { get; private init; } = NoFaults;
+    public ImmutableSortedDictionary<string, LinkFault> To { get; private init; } = NoFaults;
 
     /// <summary>Faults for frames that this node receives, by the sender's name.</summary>
-    public ImmutableSortedDictionary<string, PeerFault> From { get; private init; } = NoFaults;
+    public ImmutableSortedDictionary<string, LinkFault> From { get; private init; } = NoFaults;
 
     /// <summary>Delay of each log write, in milliseconds.</summary>
     public int LogStallMs { get; private init; }
@@ -62,7 +62,7 @@ internal sealed record FaultPlan
                 $$"""{"to":[{{Describe(To)}}],"from":[{{Describe(From)}}],"stallLogMs":{{LogStallMs}},"tickFactor":{{TickFactor}}}"""
             );
 
-    private static string Describe(ImmutableSortedDictionary<string, PeerFault> faults) =>
+    private static string Describe(ImmutableSortedDictionary<string, LinkFault> faults) =>
         string.Join(
             ',',
             faults.Select(fault =>
@@ -70,10 +70,10 @@ internal sealed record FaultPlan
             )
         );
 
-    private static ImmutableSortedDictionary<string, PeerFault> With(
-        ImmutableSortedDictionary<string, PeerFault> faults,
+    private static ImmutableSortedDictionary<string, LinkFault> With(
+        ImmutableSortedDictionary<string, LinkFault> faults,
         IReadOnlyList<string> peers,
-        PeerFault fault
+        LinkFault fault
     )
     {
         foreach (string peer in peers)
@@ -99,7 +99,7 @@ internal sealed record FaultPlan
 internal sealed record FaultChange(
     IReadOnlyList<string> To,
     IReadOnlyList<string> From,
-    PeerFault Fault,
+    LinkFault Fault,
     int? LogStallMs,
     double? TickFactor
 )

@@ -68,7 +68,7 @@ internal sealed class AddressPublisher(
         AdminResult? told = null;
         while (await replica.WaitUntilAsync(CanDecide, isBackground: true))
         {
-            NodeStatus status = replica.Status;
+            ReplicaStatus status = replica.Status;
             if (FindChange(self, status.AppliedConfiguration) is not { } change)
             {
                 if (isMoving)

@@ -187,7 +187,7 @@ internal sealed class MemoryMonitor : IDisposable
 
     private void Log(long usedBytes)
     {
-        NodeStatus status = _replica.Status;
+        ReplicaStatus status = _replica.Status;
         if (_isLow && status.Configuration.IsReadReplica(status.Id))
         {
             NodeLog.ReadReplicaMemoryLow(_log, usedBytes, _budget.QuotaBytes, status.Term, status.AppliedIndex);

@@ -26,7 +26,7 @@ internal sealed class StatusLogger
     private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
     private readonly LogThrottle _diskCompactions = new(intervalMs: 3_600_000);
-    private NodeStatus _seen;
+    private ReplicaStatus _seen;
     private RulesVersion _rules;
 
     /// <summary>Logs the status that the node starts with.</summary>
@@ -92,7 +92,7 @@ internal sealed class StatusLogger
     /// <returns>True if a message is held back, and may become due without any further change.</returns>
     private bool Check()
     {
-        NodeStatus before = _seen;
+        ReplicaStatus before = _seen;
         _seen = _replica.Status;
 
         // This comes first, so that no failure below can hide it.
@@ -128,7 +128,7 @@ internal sealed class StatusLogger
         return _leaderChanges.IsLossPending;
     }
 
-    private void NoteChanges(NodeStatus before, NodeStatus now)
+    private void NoteChanges(ReplicaStatus before, ReplicaStatus now)
     {
         if (
             now.LastTransfer is { Reason: StepDownReason.SlowLinks } slow
@@ -235,7 +235,7 @@ internal sealed class StatusLogger
             _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
         };
 
-    private void NoteFiles(NodeStatus before, NodeStatus now)
+    private void NoteFiles(ReplicaStatus before, ReplicaStatus now)
     {
         if (now.RepairedFiles is { } repaired && !ReferenceEquals(repaired, before.RepairedFiles))
         {
@@ -257,7 +257,7 @@ internal sealed class StatusLogger
         }
     }
 
-    private void NoteSmallMembers(NodeStatus before, NodeStatus now)
+    private void NoteSmallMembers(ReplicaStatus before, ReplicaStatus now)
     {
         foreach (
             SmallMember small in now.SmallMembers.ExceptBy(before.SmallMembers.Select(known => known.Id), member =>
@@ -273,7 +273,7 @@ internal sealed class StatusLogger
         }
     }
 
-    private void NoteLeader(NodeStatus now)
+    private void NoteLeader(ReplicaStatus now)
     {
         LeaderChange change = _leaderChanges.Check(now.Leader, now.Term, Environment.TickCount64);
         if (change == LeaderChange.Lost)
@@ -289,7 +289,7 @@ internal sealed class StatusLogger
         }
     }
 
-    private void NoteMembers(NodeStatus now)
+    private void NoteMembers(ReplicaStatus now)
     {
         Configuration members = now.AppliedConfiguration;
         NodeLog.MembersChanged(
@@ -315,7 +315,7 @@ internal sealed class StatusLogger
             : member.Name;
     }
 
-    private void NoteLogSpace(NodeStatus before, NodeStatus now)
+    private void NoteLogSpace(ReplicaStatus before, ReplicaStatus now)
     {
         if (now.HasLogSpace == before.HasLogSpace)
         {

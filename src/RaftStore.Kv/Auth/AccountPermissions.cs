@@ -16,14 +16,14 @@ public sealed class AccountPermissions
     /// off.
     /// </summary>
     public static readonly AccountPermissions All = new(
-        [new KeyPermission(KeyRange.From(default), KeyAccess.Read | KeyAccess.Write)],
+        [new KeyPermission(KvRange.From(default), KeyAccess.Read | KeyAccess.Write)],
         AdminPermissions.All,
         isAuthenticated: true,
         isRoot: true
     );
 
     private readonly bool _isRoot;
-    private Action<KeyRange, KeyAccess>? _observer;
+    private Action<KvRange, KeyAccess>? _observer;
 
     private AccountPermissions(
         IReadOnlyList<KeyPermission> permissions,
@@ -81,7 +81,7 @@ public sealed class AccountPermissions
     /// Returns a copy that reports each check to <paramref name="observer"/>. Use the observer to find out which keys a
     /// request accesses.
     /// </summary>
-    public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> observer)
+    public AccountPermissions WithObserver(Action<KvRange, KeyAccess> observer)
     {
         AccountPermissions observed = (AccountPermissions)MemberwiseClone();
         observed._observer += observer;
@@ -92,25 +92,25 @@ public sealed class AccountPermissions
     public bool MayRead(ReadOnlySpan<byte> key) => May(key, Readable);
 
     /// <summary>True if the caller may read every key of the range.</summary>
-    public bool MayRead(KeyRange range) => May(range, Readable);
+    public bool MayRead(KvRange range) => May(range, Readable);
 
     /// <summary>True if the caller may read every key that <paramref name="other"/> allows to read.</summary>
     public bool MayReadAllOf(AccountPermissions other) =>
-        other == this || other.Readable.Within(KeyRange.From(default)).All(Readable.Contains);
+        other == this || other.Readable.Within(KvRange.From(default)).All(Readable.Contains);
 
     /// <summary>True if the caller may write the key.</summary>
     public bool MayWrite(ReadOnlySpan<byte> key) => May(key, Writable);
 
     /// <summary>True if the caller may write every key of the range.</summary>
-    public bool MayWrite(KeyRange range) => May(range, Writable);
+    public bool MayWrite(KvRange range) => May(range, Writable);
 
     private bool May(ReadOnlySpan<byte> key, RangeSet allowed)
     {
-        _observer?.Invoke(KeyRange.Only(key.ToArray()), allowed == Writable ? KeyAccess.Write : KeyAccess.Read);
+        _observer?.Invoke(KvRange.Only(key.ToArray()), allowed == Writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(key);
     }
 
-    private bool May(KeyRange range, RangeSet allowed)
+    private bool May(KvRange range, RangeSet allowed)
     {
         _observer?.Invoke(range, allowed == Writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(range);

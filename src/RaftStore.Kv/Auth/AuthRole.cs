@@ -27,7 +27,7 @@ public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissi
             byte[] start = source.ReadBytes();
             byte[] end = source.ReadBytes();
             permissions[i] = new KeyPermission(
-                hasEnd ? KeyRange.Between(start, end) : KeyRange.From(start),
+                hasEnd ? KvRange.Between(start, end) : KvRange.From(start),
                 (KeyAccess)(access & 3)
             );
             isValid &= access is > 0 and <= (long)(KeyAccess.Read | KeyAccess.Write) && (hasEnd || end.Length == 0);

@@ -17,4 +17,4 @@ public enum KeyAccess : byte
 /// <summary>A permission for a range of keys.</summary>
 /// <param name="Keys">The range.</param>
 /// <param name="Access">The allowed operations.</param>
-public readonly record struct KeyPermission(KeyRange Keys, KeyAccess Access);
+public readonly record struct KeyPermission(KvRange Keys, KeyAccess Access);

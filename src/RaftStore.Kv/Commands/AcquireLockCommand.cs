@@ -69,7 +69,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     /// <summary>The caller's claim, without its owner.</summary>
     public static LockClaim ClaimOf(in KvResult result)
     {
-        KvItem key = result.Previous!.Value;
+        StoredItem key = result.Previous!.Value;
         return new LockClaim(key.Key, key.Lease, key.CreateRevision, key.ModRevision);
     }
 

@@ -100,7 +100,7 @@ internal sealed class ApplyContext(KvState state)
         byte[] owner = Encoding.UTF8.GetBytes(holder.Owner ?? "");
         return Unchanged(status) with
         {
-            Previous = new KvItem(holder.Key, owner, holder.Token, holder.ModRevision, Version: 1, holder.Lease),
+            Previous = new StoredItem(holder.Key, owner, holder.Token, holder.ModRevision, Version: 1, holder.Lease),
         };
     }
 

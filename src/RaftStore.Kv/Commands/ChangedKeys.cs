@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Commands;
 internal sealed class ChangedKeys(int expectedPuts)
 {
     private readonly List<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> _puts = new(expectedPuts);
-    private readonly List<(KeyRange Range, TransactionBranchNode Branch)> _deletes = [];
+    private readonly List<(KvRange Range, TransactionBranchNode Branch)> _deletes = [];
 
     /// <summary>
     /// Returns the error, or null. The check takes O(n log n) time for n operations, unless many of them use the same
@@ -62,7 +62,7 @@ internal sealed class ChangedKeys(int expectedPuts)
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
             {
-                _deletes.Add((KeyRange.Only(delete.Key.ToArray()), branch));
+                _deletes.Add((KvRange.Only(delete.Key.ToArray()), branch));
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange))
             {
@@ -95,7 +95,7 @@ internal sealed class ChangedKeys(int expectedPuts)
             }
         }
 
-        foreach ((KeyRange range, TransactionBranchNode branch) in _deletes)
+        foreach ((KvRange range, TransactionBranchNode branch) in _deletes)
         {
             for (
                 int i = ~puts.BinarySearch(new RangeStartComparable(range));
@@ -114,7 +114,7 @@ internal sealed class ChangedKeys(int expectedPuts)
     }
 
     /// <summary>Makes a binary search find the first key at or after the start of a range.</summary>
-    private readonly struct RangeStartComparable(KeyRange range)
+    private readonly struct RangeStartComparable(KvRange range)
         : IComparable<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)>
     {
         public int CompareTo((ReadOnlyMemory<byte> Key, TransactionBranchNode Branch) other) =>

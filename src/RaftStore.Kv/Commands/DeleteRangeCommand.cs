@@ -29,7 +29,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     private const int HeaderBytes = 12;
 
     /// <summary>Creates a command that deletes a range.</summary>
-    public DeleteRangeCommand(KeyRange range, bool wantsPrevious = false)
+    public DeleteRangeCommand(KvRange range, bool wantsPrevious = false)
         : this(range.Start.Span, range.End is { } end ? end.Span : [], range.End is not null, wantsPrevious) { }
 
     private DeleteRangeCommand(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool hasEnd, bool wantsPrevious)
@@ -64,12 +64,11 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     /// <summary>True if the result should contain the previous items.</summary>
     internal bool WantsPrevious { get; }
 
-    internal KeyRange Range =>
-        HasEnd ? KeyRange.Between(Start.ToArray(), End.ToArray()) : KeyRange.From(Start.ToArray());
+    internal KvRange Range => HasEnd ? KvRange.Between(Start.ToArray(), End.ToArray()) : KvRange.From(Start.ToArray());
 
     /// <summary>Encodes the command.</summary>
     /// <exception cref="ArgumentException">The range's start or end exceeds the maximum key length.</exception>
-    public static byte[] Encode(KeyRange range, bool wantsPrevious = false) =>
+    public static byte[] Encode(KvRange range, bool wantsPrevious = false) =>
         new DeleteRangeCommand(range, wantsPrevious).ToBytes();
 
     /// <inheritdoc/>
@@ -114,7 +113,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     KvResult ICommand<DeleteRangeCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        KeyRange range = Range;
+        KvRange range = Range;
         long count = state.Versions.CountLive(range);
         if (!entry.HasCheckedQuota)
         {
@@ -154,7 +153,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         return command;
     }
 
-    private static IEnumerator Delete(KvState state, KeyRange range, long count)
+    private static IEnumerator Delete(KvState state, KvRange range, long count)
     {
         // Nothing else changes the index until the entry ends, so one cursor serves all keys.
         IndexCursor at = state.Versions.Index.Seek(range.Start.Span);

@@ -34,7 +34,7 @@ public static class KvCommand
         CommandRegistry.Find(command)!.IsAllowed(command, permissions, state: null);
 
     /// <summary>Reports each key or range that a valid command reads or writes.</summary>
-    public static void VisitKeys(ReadOnlySpan<byte> command, Action<KeyRange, KeyAccess> visitor) =>
+    public static void VisitKeys(ReadOnlySpan<byte> command, Action<KvRange, KeyAccess> visitor) =>
         IsAllowed(command, AccountPermissions.All.WithObserver(visitor));
 
     /// <summary>
@@ -53,7 +53,7 @@ public static class KvCommand
             command = guarded.Inner;
         }
 
-        List<KeyRange> ranges = [];
+        List<KvRange> ranges = [];
         VisitKeys(command, (range, _) => ranges.Add(range));
         string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
         return string.Join(

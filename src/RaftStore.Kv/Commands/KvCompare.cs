@@ -65,7 +65,7 @@ public enum KvCompareOperator : byte
 /// </remarks>
 public readonly record struct KvCompare(
     ReadOnlyMemory<byte> Key,
-    KeyRange? Range,
+    KvRange? Range,
     KvCompareTarget Target,
     KvCompareOperator Operator,
     long Number,
@@ -158,11 +158,11 @@ public readonly record struct KvCompare(
         int valueAt = endAt + BinaryPrimitives.ReadInt32LittleEndian(header[8..]);
         long number = BinaryPrimitives.ReadInt64LittleEndian(header[16..]);
         ReadOnlyMemory<byte> key = encoded[HeaderBytes..endAt];
-        KeyRange? range = header[2] switch
+        KvRange? range = header[2] switch
         {
             0 => null,
-            RangeFlag => KeyRange.From(key),
-            _ => KeyRange.Between(key, encoded[endAt..valueAt]),
+            RangeFlag => KvRange.From(key),
+            _ => KvRange.Between(key, encoded[endAt..valueAt]),
         };
         return new KvCompare(
             key,

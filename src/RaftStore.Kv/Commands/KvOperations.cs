@@ -31,7 +31,7 @@ public sealed class KvOperations
     internal int Ranges { get; private set; }
 
     /// <summary>The ranges that nested transactions compare.</summary>
-    internal IEnumerable<KeyRange> ComparedRanges =>
+    internal IEnumerable<KvRange> ComparedRanges =>
         _nested?.SelectMany(transaction => transaction.ComparedRanges) ?? [];
 
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
@@ -50,7 +50,7 @@ public sealed class KvOperations
         Change(delete);
     }
 
-    /// <summary>Adds a read. To read a single key, use <see cref="KeyRange.Only"/>.</summary>
+    /// <summary>Adds a read. To read a single key, use <see cref="KvRange.Only"/>.</summary>
     public void Read(RangeQuery query)
     {
         if (

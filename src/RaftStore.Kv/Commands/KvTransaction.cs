@@ -63,10 +63,10 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
         compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
 
     /// <summary>The ranges that this transaction and its nested ones compare.</summary>
-    public IEnumerable<KeyRange> ComparedRanges =>
+    public IEnumerable<KvRange> ComparedRanges =>
         compares
             .Select(compare => compare.Range)
-            .OfType<KeyRange>()
+            .OfType<KvRange>()
             .Concat(success.ComparedRanges)
             .Concat(failure.ComparedRanges);
 

@@ -126,7 +126,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     /// </summary>
     /// <param name="range">The revert's keys.</param>
     /// <param name="to">The revert's target revision.</param>
-    internal IEnumerable CheckLostHistory(KeyRange range, long to)
+    internal IEnumerable CheckLostHistory(KvRange range, long to)
     {
         if (_refusal is not null || Puts + Deletes == 0)
         {

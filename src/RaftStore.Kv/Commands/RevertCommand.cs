@@ -54,7 +54,7 @@ public readonly record struct RevertCommand(
     /// <inheritdoc/>
     public bool HasValidKeys => Prefix.Length <= HardLimits.MaxKeyBytes;
 
-    internal KeyRange Range => Scope == RevertScope.Key ? KeyRange.Only(Prefix) : KeyRange.Prefix(Prefix);
+    internal KvRange Range => Scope == RevertScope.Key ? KvRange.Only(Prefix) : KvRange.Prefix(Prefix);
 
     internal bool IsWholeRevision => Scope == RevertScope.Revision && Prefix.IsEmpty;
 

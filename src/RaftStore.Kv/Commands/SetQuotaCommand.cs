@@ -64,7 +64,7 @@ public readonly record struct SetQuotaCommand(
             keys++;
             return true;
         };
-        RangeScan scan = new(state.Versions, KeyRange.Prefix(Prefix), ChangeId.Latest);
+        RangeScan scan = new(state.Versions, KvRange.Prefix(Prefix), ChangeId.Latest);
         while (existing is null && Limits.HasLimit && !scan.IsOver)
         {
             scan.VisitBatch(add, RangeScan.KeysPerStep);

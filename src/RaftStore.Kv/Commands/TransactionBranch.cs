@@ -15,7 +15,7 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     internal int FailedCompare { get; private set; } = -1;
 
     /// <summary>The item that the failed comparison read; null if the key does not exist.</summary>
-    internal KvItem? Seen { get; private set; }
+    internal StoredItem? Seen { get; private set; }
 
     /// <summary>The size of <see cref="Seen"/> in a result, in bytes.</summary>
     internal long SeenBytes { get; private set; }

@@ -128,7 +128,7 @@ internal sealed class TransactionCost(
     /// </summary>
     private IEnumerable ChargeRanges(TransactionBranch chosen)
     {
-        List<KeyRange> deleted = [];
+        List<KvRange> deleted = [];
         long puts = 0;
         foreach (ReadOnlyMemory<byte> command in chosen.Commands())
         {
@@ -154,7 +154,7 @@ internal sealed class TransactionCost(
             }
         }
 
-        foreach (KeyRange range in new RangeSet(deleted).Within(KeyRange.From(default)))
+        foreach (KvRange range in new RangeSet(deleted).Within(KvRange.From(default)))
         {
             meter.Charge(store.CountLive(range));
             yield return null;
@@ -224,7 +224,7 @@ internal sealed class TransactionCost(
             return CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange) && Overlaps(deleteRange.Range);
         }
 
-        bool Overlaps(KeyRange range) =>
+        bool Overlaps(KvRange range) =>
             needed.Max is { } last
             && range.Start.Span.SequenceCompareTo(last) <= 0
             && range.Contains(needed.GetViewBetween(range.Start.ToArray(), last).Min);

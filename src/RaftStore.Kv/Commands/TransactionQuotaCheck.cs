@@ -20,7 +20,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
     /// operation overwrites or deletes its key.
     /// </summary>
     private readonly SortedSet<KeySizeChange> _puts = new(ByKey);
-    private readonly List<KeyRange> _deletes = [];
+    private readonly List<KvRange> _deletes = [];
 
     /// <summary>After <see cref="Check"/>: the result if a quota refuses the transaction; otherwise null.</summary>
     internal KvResult? Refusal { get; private set; }
@@ -48,7 +48,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             };
 
             foreach (
-                KeyRange range in deleted.Within(KeyRange.Prefix(meter.Prefix)).TakeWhile(_ => !meter.Allows(growth))
+                KvRange range in deleted.Within(KvRange.Prefix(meter.Prefix)).TakeWhile(_ => !meter.Allows(growth))
             )
             {
                 RangeScan scan = new(state.Versions, range, ChangeId.Latest) { Meter = cost };
@@ -121,7 +121,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
             {
-                AddDelete(KeyRange.Only(delete.Key.ToArray()));
+                AddDelete(KvRange.Only(delete.Key.ToArray()));
             }
             else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange))
             {
@@ -130,7 +130,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
         }
     }
 
-    private void AddDelete(KeyRange range)
+    private void AddDelete(KvRange range)
     {
         _deletes.Add(range);
         KeySizeChange start = new(range.Start, 0, 0);

@@ -70,7 +70,7 @@ public sealed class StateExporter : IDisposable
             yield return null;
         }
 
-        RangeScan scan = new(_store, KeyRange.From(default), AsOf);
+        RangeScan scan = new(_store, KvRange.From(default), AsOf);
         int found = 0;
         ItemVisitor collect = (in KvItemSpan item) =>
         {

@@ -56,8 +56,8 @@ public sealed class StateImporter : IDisposable
             Take(StateAnnex.Magic.Length).AsSpan().SequenceEqual(StateAnnex.Magic),
             "RaftStore's part has an unknown format"
         );
-        _header = SnapshotFormat.ReadHeader(
-            Take(SnapshotFormat.HeaderBytes),
+        _header = KvSnapshotFormat.ReadHeader(
+            Take(KvSnapshotFormat.HeaderBytes),
             out int tables,
             out _hash,
             RulesVersion.OldestRestorable
@@ -65,7 +65,7 @@ public sealed class StateImporter : IDisposable
         for (; tables > 0; tables--)
         {
             StateTable? table = _state.Tables.Find(
-                SnapshotFormat.ReadTableHeader(Take(SnapshotFormat.TableHeaderBytes), out long records)
+                KvSnapshotFormat.ReadTableHeader(Take(KvSnapshotFormat.TableHeaderBytes), out long records)
             );
             Require(
                 table is not null,

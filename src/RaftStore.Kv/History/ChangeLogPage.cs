@@ -66,7 +66,7 @@ public sealed class ChangeLogPage
     /// <param name="maxRevisions">The most revisions on the page; above 0.</param>
     /// <param name="maxChanges">The most changes to list for each revision. All are counted.</param>
     /// <exception cref="Auth.AccessDeniedException">The reader may read nothing in the range.</exception>
-    public ChangeLogPage(KvReader reader, KeyRange range, long since, long until, int maxRevisions, int maxChanges)
+    public ChangeLogPage(KvReader reader, KvRange range, long since, long until, int maxRevisions, int maxChanges)
     {
         _reader = reader;
         _keys = new RangeSet(reader.View.ReadableParts(range));

@@ -17,7 +17,7 @@ public sealed class DeletionPreview
 
     /// <summary>Begins a preview.</summary>
     /// <exception cref="Auth.AccessDeniedException">The reader may not read the whole range.</exception>
-    public DeletionPreview(KvReader reader, KeyRange range)
+    public DeletionPreview(KvReader reader, KvRange range)
     {
         _view = reader.View;
         _view.Demand(range);

@@ -9,7 +9,7 @@ namespace RaftStore.Kv.History;
 public readonly record struct DiffCursor(byte[] Head, long Skipped)
 {
     /// <summary>True if a diff of this range can have this cursor.</summary>
-    public bool BelongsTo(KeyRange range) => range.Contains(Head) || range.Start.Span.StartsWith(Head);
+    public bool BelongsTo(KvRange range) => range.Contains(Head) || range.Start.Span.StartsWith(Head);
 }
 
 /// <summary>
@@ -43,7 +43,7 @@ public sealed class DiffPage
     /// <exception cref="Auth.AccessDeniedException">The reader may read nothing in the range.</exception>
     public DiffPage(
         KvReader reader,
-        KeyRange range,
+        KvRange range,
         (long From, long To) revisions,
         int maxKeys,
         bool keysOnly,

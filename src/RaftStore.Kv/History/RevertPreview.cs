@@ -19,7 +19,7 @@ public sealed class RevertPreview
     private readonly RevertCommand _command;
     private readonly IChangeScan _scan;
     private readonly List<byte[]> _leasedKeys = [];
-    private readonly List<KeyRange> _revisionKeys = [];
+    private readonly List<KvRange> _revisionKeys = [];
     private int _leasedKeyBytes;
     private long _examinedKeys;
 
@@ -54,7 +54,7 @@ public sealed class RevertPreview
     /// <summary>
     /// For the undo of a whole revision: its keys, or their common prefix if there are many. Otherwise empty.
     /// </summary>
-    public IReadOnlyList<KeyRange> RevisionKeys => _revisionKeys;
+    public IReadOnlyList<KvRange> RevisionKeys => _revisionKeys;
 
     /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
     public long Cost { get; private set; }
@@ -88,17 +88,17 @@ public sealed class RevertPreview
     {
         if (++_examinedKeys <= MaxRevisionKeys)
         {
-            _revisionKeys.Add(KeyRange.Only(key.ToArray()));
+            _revisionKeys.Add(KvRange.Only(key.ToArray()));
         }
         else if (!_revisionKeys[0].Contains(key))
         {
-            foreach (KeyRange known in _revisionKeys)
+            foreach (KvRange known in _revisionKeys)
             {
                 key = key[..key.CommonPrefixLength(known.Start.Span)];
             }
 
             _revisionKeys.Clear();
-            _revisionKeys.Add(KeyRange.Prefix(key.ToArray()));
+            _revisionKeys.Add(KvRange.Prefix(key.ToArray()));
         }
     }
 

@@ -124,9 +124,9 @@ public static class Timeline
 
     /// <summary>The parts of a range that a view's account may read, in order.</summary>
     /// <exception cref="AccessDeniedException">The account may read nothing in the range.</exception>
-    internal static KeyRange[] ReadableParts(this KvView view, KeyRange range)
+    internal static KvRange[] ReadableParts(this KvView view, KvRange range)
     {
-        KeyRange[] parts = view.MayRead(range) ? [range] : [.. view.Permissions.Readable.Within(range)];
+        KvRange[] parts = view.MayRead(range) ? [range] : [.. view.Permissions.Readable.Within(range)];
         view.Demand(parts.Length > 0);
         return parts;
     }

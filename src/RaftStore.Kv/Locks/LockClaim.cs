@@ -41,10 +41,10 @@ public sealed record LockClaim(ReadOnlyMemory<byte> Key, long Lease, long Token,
     /// The prefix <c>NAME/</c>. A caller must be allowed to write it to take the lock, and to read it to see the
     /// holder.
     /// </summary>
-    public static KeyRange RangeOf(ReadOnlySpan<byte> name)
+    public static KvRange RangeOf(ReadOnlySpan<byte> name)
     {
         byte[] prefix = [.. name, (byte)'/'];
-        return KeyRange.Prefix(prefix);
+        return KvRange.Prefix(prefix);
     }
 
     /// <summary>The key of a lease's claim on a lock.</summary>

@@ -13,12 +13,12 @@ internal delegate bool DiffVisitor(KeyVersion? older, KeyVersion newer);
 /// </summary>
 /// <param name="older">A point in history that is not dropped.</param>
 /// <param name="newer">A point in history that the store has reached, at or after <paramref name="older"/>.</param>
-internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId older, ChangeId newer) : IChangeScan
+internal sealed class DiffScan(VersionStore store, KvRange range, ChangeId older, ChangeId newer) : IChangeScan
 {
     private byte[]? _nextKey;
 
     /// <summary>Scans between the ends of two revisions.</summary>
-    internal DiffScan(VersionStore store, KeyRange range, long older, long newer)
+    internal DiffScan(VersionStore store, KvRange range, long older, long newer)
         : this(store, range, ChangeId.EndOf(older), ChangeId.EndOf(newer)) { }
 
     /// <inheritdoc/>

@@ -182,7 +182,7 @@ internal readonly struct KeyVersion
     internal KvItemSpan AsSpan() => ItemOf(_arena, _arena[Address], Stamp);
 
     /// <summary>Copies the version, so that the result stays valid after memory is reclaimed.</summary>
-    internal KvItem ToItem() => AsSpan().ToItem();
+    internal StoredItem ToItem() => AsSpan().ToItem();
 
     private static VersionMetadata StampOf(ReadOnlySpan<byte> record)
     {

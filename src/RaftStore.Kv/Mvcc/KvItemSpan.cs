@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Mvcc;
 public delegate bool ItemVisitor(in KvItemSpan item);
 
 /// <summary>
-/// A <see cref="KvItem"/> in the store's own memory. The item is valid only until the <see cref="ItemVisitor"/>
+/// A <see cref="StoredItem"/> in the store's own memory. The item is valid only until the <see cref="ItemVisitor"/>
 /// returns.
 /// </summary>
 public readonly ref struct KvItemSpan
@@ -75,14 +75,21 @@ public readonly ref struct KvItemSpan
     public KvItemSpan WithoutValue() => new(Key, _keyBytes, Stamp);
 
     /// <summary>Copies the item.</summary>
-    public KvItem ToItem() => CopyTo(GC.AllocateUninitializedArray<byte>(Length));
+    public StoredItem ToItem() => CopyTo(GC.AllocateUninitializedArray<byte>(Length));
 
     /// <summary>Copies the item into a buffer of at least <see cref="Length"/> bytes.</summary>
-    public KvItem CopyTo(Memory<byte> buffer)
+    public StoredItem CopyTo(Memory<byte> buffer)
     {
         Key.CopyTo(buffer.Span);
         CopyValueTo(buffer.Span[_keyBytes..]);
-        return new KvItem(buffer[.._keyBytes], buffer[_keyBytes..Length], CreateRevision, ModRevision, Version, Lease);
+        return new StoredItem(
+            buffer[.._keyBytes],
+            buffer[_keyBytes..Length],
+            CreateRevision,
+            ModRevision,
+            Version,
+            Lease
+        );
     }
 
     /// <summary>Copies the value into a buffer of at least <see cref="ValueLength"/> bytes.</summary>

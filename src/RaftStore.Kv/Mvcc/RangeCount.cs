@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Mvcc;
 /// event log finds them quickly if the store has few changes, and the index if the range has few. Both searches take
 /// turns, and the first to finish decides.
 /// </remarks>
-internal sealed class RangeCount(VersionStore store, KeyRange range, ChangeId asOf, CostMeter meter)
+internal sealed class RangeCount(VersionStore store, KvRange range, ChangeId asOf, CostMeter meter)
 {
     private DiffScan? _changedKeys;
     private long _countByIndex;

@@ -147,15 +147,15 @@ public sealed class RangeCursor
     }
 
     /// <summary>Enumerates the remaining items. The items are copied lazily, about 64 KiB at a time.</summary>
-    public IEnumerable<KvItem> Items() => Batches().SelectMany(batch => batch);
+    public IEnumerable<StoredItem> Items() => Batches().SelectMany(batch => batch);
 
     /// <summary>
     /// Like <see cref="Items"/>, but a batch also ends with the time slice, even if it is empty. A batch is valid until
     /// the next one.
     /// </summary>
-    public IEnumerable<IReadOnlyList<KvItem>> Batches()
+    public IEnumerable<IReadOnlyList<StoredItem>> Batches()
     {
-        List<KvItem> batch = [];
+        List<StoredItem> batch = [];
         for (bool isOver = false; !isOver; batch.Clear())
         {
             long bytes = 0;

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Mvcc;
 /// Not thread-safe.
 /// </summary>
 /// <param name="isReverse">True to start with the last key.</param>
-internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asOf, bool isReverse = false)
+internal sealed class RangeScan(VersionStore store, KvRange range, ChangeId asOf, bool isReverse = false)
 {
     /// <summary>Scanning this many keys takes about as long as writing one version.</summary>
     internal const int KeysPerStep = 32;

@@ -25,7 +25,7 @@ internal interface IChangeScan
 /// </summary>
 /// <param name="revision">A revision whose predecessor is readable.</param>
 /// <param name="newer">A revision that the store has reached, at or after <paramref name="revision"/>.</param>
-internal sealed class RevisionScan(VersionStore store, KeyRange range, long revision, long newer) : IChangeScan
+internal sealed class RevisionScan(VersionStore store, KvRange range, long revision, long newer) : IChangeScan
 {
     private readonly ChangeId _before = ChangeId.EndOf(revision - 1);
     private readonly ChangeId _after = ChangeId.EndOf(revision);

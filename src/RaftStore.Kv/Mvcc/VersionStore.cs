@@ -202,7 +202,7 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The live keys that a range has now, in O(log n). The caller must hold the lock.</summary>
-    internal long CountLive(in KeyRange range)
+    internal long CountLive(in KvRange range)
     {
         if (range.IsEmpty)
         {

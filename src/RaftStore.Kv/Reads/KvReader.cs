@@ -100,10 +100,10 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Finds the version of a key that was newest at a revision.</summary>
     /// <returns>False if the key did not exist at the given revision.</returns>
-    public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) =>
+    public bool TryGet(ReadOnlySpan<byte> key, long revision, out StoredItem item) =>
         TryGet(key, revision, int.MaxValue, out item, out _, out _);
 
-    /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out KvItem)"/>
+    /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out StoredItem)"/>
     /// <param name="maxValueBytes">
     /// If the key's value is longer than this, the item is returned without its value.
     /// </param>
@@ -113,7 +113,7 @@ public sealed class KvReader : IDisposable
         ReadOnlySpan<byte> key,
         long revision,
         int maxValueBytes,
-        out KvItem item,
+        out StoredItem item,
         out int valueBytes,
         out Attribution attribution
     )
@@ -187,7 +187,7 @@ public sealed class KvReader : IDisposable
     /// The keys that a range has in the store's latest state, which may be newer than the view; 0 if the store is
     /// disposed. Takes O(log n), and checks no permission.
     /// </summary>
-    public long CountLatest(KeyRange range)
+    public long CountLatest(KvRange range)
     {
         using StoreLock.LockScope scope = Store.Lock.Read();
         return Store.ReclaimedRevision == long.MaxValue ? 0 : Store.CountLive(range);
@@ -293,7 +293,7 @@ public sealed class KvReader : IDisposable
     /// <summary>Finds the first change after a revision, and returns its position in the event log.</summary>
     internal long FindFirstChange(long revision)
     {
-        View.Demand(KeyRange.From(default));
+        View.Demand(KvRange.From(default));
         ArgumentOutOfRangeException.ThrowIfLessThan(revision + 1, FirstChange);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(revision, View.Revision);
         using StoreLock.LockScope scope = Store.EnterRead(ChangeId.EndOf(revision));

@@ -169,7 +169,7 @@ public sealed class KvView
     }
 
     /// <summary>True if this view's permissions allow reading every key of a range.</summary>
-    public bool MayRead(KeyRange range) => Permissions.MayRead(range);
+    public bool MayRead(KvRange range) => Permissions.MayRead(range);
 
     /// <summary>
     /// Checks that this view's permissions allow reading a key. Call this before returning key data without a
@@ -179,7 +179,7 @@ public sealed class KvView
     public void Demand(ReadOnlySpan<byte> key) => Demand(Permissions.MayRead(key));
 
     /// <inheritdoc cref="Demand(ReadOnlySpan{byte})"/>
-    public void Demand(KeyRange range) => Demand(MayRead(range));
+    public void Demand(KvRange range) => Demand(MayRead(range));
 
     /// <summary>
     /// How long a lease of this view lives without another renewal, in milliseconds; its whole TTL if it is renewed in
@@ -217,7 +217,7 @@ public sealed class KvView
     /// True if a list must leave out a range, because it may not be read. This is no access, so the permissions'
     /// observer is not told.
     /// </summary>
-    public bool Hides(KeyRange range) => !Permissions.Readable.Contains(range);
+    public bool Hides(KvRange range) => !Permissions.Readable.Contains(range);
 
     /// <summary>One of the tables, such as the settings, as of <see cref="AppliedIndex"/>.</summary>
     public TView Table<TView>()

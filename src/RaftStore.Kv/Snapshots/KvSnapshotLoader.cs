@@ -17,7 +17,7 @@ public sealed class KvSnapshotLoader
 {
     private const string IfNewer = "If a newer version of RaftStore wrote it, start that version.";
 
-    private readonly byte[] _numbers = new byte[SnapshotFormat.HeaderBytes];
+    private readonly byte[] _numbers = new byte[KvSnapshotFormat.HeaderBytes];
     private readonly bool _checksOnly;
 
     // The current key, followed by its current value.
@@ -39,7 +39,7 @@ public sealed class KvSnapshotLoader
     private SnapshotSection _part = SnapshotSection.Header;
     private byte[] _target;
     private int _filledBytes;
-    private int _wantedBytes = SnapshotFormat.HeaderBytes;
+    private int _wantedBytes = KvSnapshotFormat.HeaderBytes;
 
     private StateSummary? _header;
     private KvState? _state;
@@ -204,7 +204,7 @@ public sealed class KvSnapshotLoader
 
     private void TakeHeader()
     {
-        _header = SnapshotFormat.ReadHeader(_numbers, out _tablesLeft, out _hash, OldestRules);
+        _header = KvSnapshotFormat.ReadHeader(_numbers, out _tablesLeft, out _hash, OldestRules);
         _state = new KvState(KvLimits.Default) { Rules = RulesVersion.None };
         _keysLeft = _header.EntryCount;
         ExpectTableOrKey();
@@ -212,7 +212,7 @@ public sealed class KvSnapshotLoader
 
     private void TakeTableHeader()
     {
-        uint id = SnapshotFormat.ReadTableHeader(_numbers, out _recordsLeft);
+        uint id = KvSnapshotFormat.ReadTableHeader(_numbers, out _recordsLeft);
         _table = _state!.Tables.Find(id)
             ?? throw new FormatException($"The snapshot holds a table {id} that this version does not know. {IfNewer}");
         _tablesLeft--;
@@ -270,18 +270,18 @@ public sealed class KvSnapshotLoader
         _previousVersion = null;
         _previousBytes = 0;
         _totals.Keys++;
-        Expect(SnapshotSection.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
+        Expect(SnapshotSection.VersionHeader, _numbers, KvSnapshotFormat.VersionHeaderBytes);
     }
 
     private void TakeVersionHeader()
     {
-        if (SnapshotFormat.HeaderBytesOf(_numbers) is var headerBytes && headerBytes > _wantedBytes)
+        if (KvSnapshotFormat.HeaderBytesOf(_numbers) is var headerBytes && headerBytes > _wantedBytes)
         {
             Expect(SnapshotSection.VersionHeader, _numbers, headerBytes, _filledBytes);
             return;
         }
 
-        _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
+        _stamp = KvSnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
         // A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a
         // key's oldest version may be at or below the header's DroppedRevision.
@@ -312,7 +312,7 @@ public sealed class KvSnapshotLoader
     private void TakeVersion()
     {
         ReadOnlySpan<byte> stored = _keyAndValue.AsSpan(0, _wantedBytes);
-        bool isCompressed = SnapshotFormat.IsCompressed(_numbers);
+        bool isCompressed = KvSnapshotFormat.IsCompressed(_numbers);
         KvItemSpan version = new(isCompressed ? Decompress(stored) : stored, _keyBytes, _stamp);
         _totals.Add(version, _previousBytes);
         _previous = _stamp;
@@ -327,7 +327,7 @@ public sealed class KvSnapshotLoader
 
         if (--_versionsLeft > 0)
         {
-            Expect(SnapshotSection.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
+            Expect(SnapshotSection.VersionHeader, _numbers, KvSnapshotFormat.VersionHeaderBytes);
             return;
         }
 
@@ -376,7 +376,7 @@ public sealed class KvSnapshotLoader
     {
         if (_tablesLeft > 0)
         {
-            Expect(SnapshotSection.TableHeader, _numbers, SnapshotFormat.TableHeaderBytes);
+            Expect(SnapshotSection.TableHeader, _numbers, KvSnapshotFormat.TableHeaderBytes);
             return;
         }
 
@@ -393,7 +393,7 @@ public sealed class KvSnapshotLoader
     {
         if (_keysLeft > 0)
         {
-            Expect(SnapshotSection.KeyHeader, _numbers, SnapshotFormat.KeyHeaderBytes);
+            Expect(SnapshotSection.KeyHeader, _numbers, KvSnapshotFormat.KeyHeaderBytes);
         }
         else
         {

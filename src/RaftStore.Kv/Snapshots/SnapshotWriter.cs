@@ -91,13 +91,13 @@ internal sealed class SnapshotWriter(
     internal static IEnumerable<ReadOnlyMemory<byte>> HeaderAndTables(StateSummary summary)
     {
         TableView[] tables = [.. summary.Tables.Filled];
-        byte[] header = new byte[SnapshotFormat.HeaderBytes];
-        SnapshotFormat.WriteHeader(header, summary, tables.Length);
+        byte[] header = new byte[KvSnapshotFormat.HeaderBytes];
+        KvSnapshotFormat.WriteHeader(header, summary, tables.Length);
         yield return header;
         foreach (TableView table in tables)
         {
-            SnapshotFormat.WriteTableHeader(header, table);
-            yield return header.AsMemory(0, SnapshotFormat.TableHeaderBytes);
+            KvSnapshotFormat.WriteTableHeader(header, table);
+            yield return header.AsMemory(0, KvSnapshotFormat.TableHeaderBytes);
             foreach (ReadOnlyMemory<byte> record in table.Records())
             {
                 BinaryPrimitives.WriteInt32LittleEndian(header, record.Length);
@@ -186,10 +186,10 @@ internal sealed class SnapshotWriter(
             return store.Index.SeekFrom(at, key, ChangeId.Latest);
         }
 
-        Span<byte> header = _batch.GetSpan(SnapshotFormat.KeyHeaderBytes);
+        Span<byte> header = _batch.GetSpan(KvSnapshotFormat.KeyHeaderBytes);
         BinaryPrimitives.WriteInt32LittleEndian(header, key.Length);
         BinaryPrimitives.WriteUInt32LittleEndian(header[4..], (uint)_versionsLeft);
-        _batch.Advance(SnapshotFormat.KeyHeaderBytes);
+        _batch.Advance(KvSnapshotFormat.KeyHeaderBytes);
         _batch.Write(key);
         _totals.Keys++;
         _replacedBytes = 0;
@@ -212,9 +212,9 @@ internal sealed class SnapshotWriter(
 
     private void Write(in KvItemSpan version)
     {
-        int headerBytes = SnapshotFormat.HeaderBytesOf(version.Stamp);
+        int headerBytes = KvSnapshotFormat.HeaderBytesOf(version.Stamp);
         Span<byte> record = _batch.GetSpan(headerBytes + version.StoredValue.Length);
-        SnapshotFormat.WriteVersionHeader(record, version);
+        KvSnapshotFormat.WriteVersionHeader(record, version);
         version.StoredValue.CopyTo(record[headerBytes..]);
         _batch.Advance(headerBytes + version.StoredValue.Length);
         _savedBytes += version.ValueLength - version.StoredValue.Length;

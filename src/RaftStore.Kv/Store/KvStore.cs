@@ -160,7 +160,7 @@ public sealed class KvStore : IDisposable
     public IEnumerable<long> FindLeasesInMemory(long fromId) => _state.Leases.FindInMemory(fromId);
 
     /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Apply thread only.</summary>
-    public long SnapshotBytes => SnapshotFormat.MaxBytesOf(_state);
+    public long SnapshotBytes => KvSnapshotFormat.MaxBytesOf(_state);
 
     /// <summary><see cref="SnapshotBytes"/> when this store was created or loaded.</summary>
     public long InitialSnapshotBytes { get; }

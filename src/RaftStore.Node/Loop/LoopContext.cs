@@ -27,7 +27,7 @@ internal sealed class LoopContext
     /// <summary>The progress of every snapshot that this leader is sending.</summary>
     public Dictionary<NodeId, SnapshotTransfer> SnapshotTransfers { get; } = [];
 
-    /// <inheritdoc cref="NodeStatus.SmallMembers"/>
+    /// <inheritdoc cref="ReplicaStatus.SmallMembers"/>
     public ImmutableArray<SmallMember> SmallMembers { get; set; } = [];
 
     public CompletionBatch Completions { get; } = new();
@@ -41,10 +41,10 @@ internal sealed class LoopContext
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
     public SnapshotLoadStatus? Loading { get; set; }
 
-    /// <inheritdoc cref="NodeStatus.LostFiles"/>
+    /// <inheritdoc cref="ReplicaStatus.LostFiles"/>
     public LostFiles? LostFiles { get; set; }
 
-    /// <inheritdoc cref="NodeStatus.RepairedFiles"/>
+    /// <inheritdoc cref="ReplicaStatus.RepairedFiles"/>
     public LostFiles? RepairedFiles { get; set; }
 
     /// <summary>True if the state in memory is complete and not known to be wrong.</summary>

@@ -42,7 +42,7 @@ internal sealed class EventLoop
     }
 
     /// <summary>The status after the last iteration. Any thread may read the status.</summary>
-    public NodeStatus Status => _components.StatusPublisher.Status;
+    public ReplicaStatus Status => _components.StatusPublisher.Status;
 
     /// <inheritdoc cref="StatusPublisher.Changes"/>
     public ChangeSignal Changes => _components.StatusPublisher.Changes;

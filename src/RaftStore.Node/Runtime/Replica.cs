@@ -55,9 +55,11 @@ public sealed class Replica
     }
 
     /// <summary>The node's status after the last iteration.</summary>
-    public NodeStatus Status => _loop.Status;
+    public ReplicaStatus Status => _loop.Status;
 
-    /// <summary>The applied state; null while a snapshot is being loaded (<see cref="NodeStatus.Loading"/>).</summary>
+    /// <summary>
+    /// The applied state; null while a snapshot is being loaded (<see cref="ReplicaStatus.Loading"/>).
+    /// </summary>
     public KvView? View => _loop.Store?.Current;
 
     /// <summary>
@@ -107,7 +109,7 @@ public sealed class Replica
     /// <param name="waitsForLeader">
     /// True to wait until the deadline even if the cluster has had no leader for a long time.
     /// </param>
-    public ValueTask<WriteOutcome> WriteAsync(
+    public ValueTask<ProposalOutcome> WriteAsync(
         ReadOnlyMemory<byte> command,
         long deadlineMs,
         ContinuationThread resumeOn = ContinuationThread.ThreadPool,
@@ -132,7 +134,7 @@ public sealed class Replica
         write.Trace = TraceOfCaller();
 
         // Create the task first: once the waiter is queued, the event loop may complete it at any moment.
-        ValueTask<WriteOutcome> task = write.CreateTask();
+        ValueTask<ProposalOutcome> task = write.CreateTask();
         RefusalReason refusal = _inputs.TryAdd(write);
         if (refusal == RefusalReason.None)
         {
@@ -140,7 +142,7 @@ public sealed class Replica
         }
 
         write.Reset();
-        return new ValueTask<WriteOutcome>(new WriteOutcome(WriteCertainty.NotApplied, refusal, default));
+        return new ValueTask<ProposalOutcome>(new ProposalOutcome(WriteCertainty.NotApplied, refusal, default));
     }
 
     /// <summary>
@@ -447,7 +449,7 @@ public sealed class Replica
     /// </summary>
     private ClusterView LastView()
     {
-        NodeStatus status = Status;
+        ReplicaStatus status = Status;
         List<ClusterMemberView> members =
         [
             .. status.Configuration.Members.Select(member => new ClusterMemberView(

@@ -18,7 +18,7 @@ internal sealed class StatusPublisher
     private readonly LoopContext _context;
     private readonly LogState _log;
     private readonly SnapshotScheduler _snapshots;
-    private volatile NodeStatus _status;
+    private volatile ReplicaStatus _status;
     private NodeId _leader;
     private long _leaderTerm;
     private RaftRole _role;
@@ -34,7 +34,7 @@ internal sealed class StatusPublisher
         _status = Make();
     }
 
-    public NodeStatus Status => _status;
+    public ReplicaStatus Status => _status;
 
     /// <summary>
     /// Signals a new status or view. Heartbeats and the progress of replication are not signalled, so an idle node
@@ -46,7 +46,7 @@ internal sealed class StatusPublisher
     public void Publish()
     {
         Count();
-        NodeStatus old = _status;
+        ReplicaStatus old = _status;
         RaftNode core = _context.Core;
         long freshAsOfMs = FreshAsOfMs();
         bool hasSameProgress =
@@ -98,10 +98,10 @@ internal sealed class StatusPublisher
         }
     }
 
-    private NodeStatus Make()
+    private ReplicaStatus Make()
     {
         RaftNode core = _context.Core;
-        return new NodeStatus
+        return new ReplicaStatus
         {
             Id = core.Id,
             Role = core.Role,

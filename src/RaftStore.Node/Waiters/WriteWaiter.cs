@@ -24,7 +24,7 @@ internal enum WriteStage : byte
 }
 
 /// <summary>A write, from a caller on this node or from a node that forwarded it.</summary>
-internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompletion<WriteOutcome>
+internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompletion<ProposalOutcome>
 {
     public ReadOnlyMemory<byte> Command { get; set; }
 
@@ -70,7 +70,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     public WriteWaiter? TableNext { get; set; }
 
     /// <summary>The outcome to deliver once the write is visible to readers.</summary>
-    public WriteOutcome Outcome { get; set; }
+    public ProposalOutcome Outcome { get; set; }
 
     public bool IsLocal => Origin.IsNone;
 

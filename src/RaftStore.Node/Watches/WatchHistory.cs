@@ -22,7 +22,9 @@ public static class WatchHistory
     /// The revision after which to start. The changes after the starting revision must not have been compacted.
     /// </param>
     /// <param name="into">An empty list that receives the messages.</param>
-    /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
+    /// <param name="maxBytes">
+    /// The limit for the total <see cref="WatchedRevision.MemoryBytes"/> of the messages.
+    /// </param>
     /// <returns>
     /// The last revision that was read, and the size of the first message if that message exceeded the memory limit.
     /// The size is 0 if the first message fit.
@@ -32,11 +34,11 @@ public static class WatchHistory
         KvReader reader,
         WatchQuery query,
         long after,
-        List<WatchMessage> into,
+        List<WatchedRevision> into,
         long maxBytes = PieceBytes
     )
     {
-        WatchMessage message = new(after);
+        WatchedRevision message = new(after);
         long doneBytes = 0;
         long messageBytes = 0;
         int changes = 0;
@@ -49,7 +51,7 @@ public static class WatchHistory
                     return false;
                 }
 
-                message = new WatchMessage(change.Item.ModRevision);
+                message = new WatchedRevision(change.Item.ModRevision);
             }
 
             changes++;

@@ -3,10 +3,10 @@ using RaftStore.Kv.Mvcc;
 namespace RaftStore.Node.Watches;
 
 /// <summary>What a watch reports. Watches with equal queries share their work.</summary>
-public sealed class WatchQuery(KeyRange keys)
+public sealed class WatchQuery(KvRange keys)
 {
     /// <summary>The key range to watch.</summary>
-    public KeyRange Keys => keys;
+    public KvRange Keys => keys;
 
     /// <summary>False to leave out puts.</summary>
     public bool HasPuts { get; init; } = true;

@@ -24,7 +24,7 @@ internal sealed class ForwardHandler(
     public int RememberedSenders => _deduplicator.SenderCount;
 
     /// <summary>The outcome to report to the member that forwarded a write.</summary>
-    public static ForwardOutcome OutcomeOf(WriteOutcome outcome) =>
+    public static ForwardOutcome OutcomeOf(ProposalOutcome outcome) =>
         outcome.Certainty switch
         {
             WriteCertainty.Applied => ForwardOutcome.Applied,

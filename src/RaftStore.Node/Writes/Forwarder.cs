@@ -351,13 +351,13 @@ internal sealed class Forwarder(
                 Retry(write);
                 break;
             case ForwardOutcome.Overloaded:
-                finish(write, new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.Overloaded, default));
+                finish(write, new ProposalOutcome(WriteCertainty.NotApplied, RefusalReason.Overloaded, default));
                 break;
             case ForwardOutcome.DiskFull:
-                finish(write, new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.DiskFull, default));
+                finish(write, new ProposalOutcome(WriteCertainty.NotApplied, RefusalReason.DiskFull, default));
                 break;
             case ForwardOutcome.LowOnMemory:
-                finish(write, new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.LowOnMemory, default));
+                finish(write, new ProposalOutcome(WriteCertainty.NotApplied, RefusalReason.LowOnMemory, default));
                 break;
             case ForwardOutcome.Unknown:
                 finish(write, Unknown(RefusalReason.TimedOut));
@@ -372,7 +372,7 @@ internal sealed class Forwarder(
         write.Trace?.Enter(RequestTrace.Apply);
         write.Stage = WriteStage.Committed;
         write.Key = index;
-        write.Outcome = new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result);
+        write.Outcome = new ProposalOutcome(WriteCertainty.Applied, RefusalReason.None, result);
         _committed.Add(write);
     }
 
@@ -384,5 +384,5 @@ internal sealed class Forwarder(
         waiting.Add(write);
     }
 
-    private static WriteOutcome Unknown(RefusalReason reason) => new(WriteCertainty.Unknown, reason, default);
+    private static ProposalOutcome Unknown(RefusalReason reason) => new(WriteCertainty.Unknown, reason, default);
 }

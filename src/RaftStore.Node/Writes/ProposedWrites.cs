@@ -59,7 +59,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         {
             _inLog.Remove(write);
             write.Stage = WriteStage.Applied;
-            write.Outcome = new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
+            write.Outcome = new ProposalOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
             _applied.Add(write);
         }
     }
@@ -99,7 +99,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
             if (write.Key <= index)
             {
                 _inLog.Remove(write);
-                finish(write, new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
+                finish(write, new ProposalOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
             }
 
             write = next;
@@ -110,7 +110,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     public void Expired(WriteWaiter write)
     {
         _inLog.Remove(write);
-        finish(write, new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
+        finish(write, new ProposalOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default));
     }
 
     /// <summary>Ends all writes, because the node is stopping.</summary>
@@ -120,28 +120,28 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         while (_inLog.First is WriteWaiter write)
         {
             _inLog.Remove(write);
-            finish(write, new WriteOutcome(WriteCertainty.Unknown, RefusalReason.ShuttingDown, default));
+            finish(write, new ProposalOutcome(WriteCertainty.Unknown, RefusalReason.ShuttingDown, default));
         }
     }
 
-    private WriteOutcome OutcomeOf(WriteWaiter write, EntryId entry, in KvResult result)
+    private ProposalOutcome OutcomeOf(WriteWaiter write, EntryId entry, in KvResult result)
     {
         if (write.Term != entry.Term)
         {
             // An entry of another term is committed at this index, so the write's entry can never commit (State Machine
             // Safety, thesis §3.6.3).
-            return new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
+            return new ProposalOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
         }
 
         // A quarantined node reports the outcome as unknown: the write was applied, but this node may have computed a
         // wrong result.
         return context.Divergence is null
-            ? new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.LimitTo(KvResult.MaxBytes))
-            : new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default);
+            ? new ProposalOutcome(WriteCertainty.Applied, RefusalReason.None, result.LimitTo(KvResult.MaxBytes))
+            : new ProposalOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default);
     }
 }
 
 /// <summary>
 /// Completes a write that is no longer in any list, for its local caller or for the member that forwarded it.
 /// </summary>
-internal delegate void CompleteWriteCallback(WriteWaiter write, WriteOutcome outcome);
+internal delegate void CompleteWriteCallback(WriteWaiter write, ProposalOutcome outcome);

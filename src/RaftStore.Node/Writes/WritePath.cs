@@ -363,10 +363,10 @@ internal sealed class WritePath : LoopComponent
     }
 
     private void Finish(WriteWaiter write, WriteCertainty certainty, RefusalReason reason) =>
-        Finish(write, new WriteOutcome(certainty, reason, default));
+        Finish(write, new ProposalOutcome(certainty, reason, default));
 
     /// <summary>Completes a write that has already been removed from all waiter lists.</summary>
-    private void Finish(WriteWaiter write, WriteOutcome outcome)
+    private void Finish(WriteWaiter write, ProposalOutcome outcome)
     {
         _context.Counters.RefusedWrites += outcome.Reason
             is RefusalReason.Overloaded

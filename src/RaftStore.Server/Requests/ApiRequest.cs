@@ -40,7 +40,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// The range that the response lists; null if it may hold any key that the caller could read when the request
     /// began.
     /// </summary>
-    public KeyRange? ListedRange { get; set; }
+    public KvRange? ListedRange { get; set; }
 
     /// <summary>The request's entry in the audit log; null if it has none.</summary>
     public AuditEntry? Audit { get; set; }

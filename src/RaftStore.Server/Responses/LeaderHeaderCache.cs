@@ -18,7 +18,7 @@ internal sealed class LeaderHeaderCache
     private readonly Configuration? _members;
 
     /// <summary>Creates the header values for a status.</summary>
-    public LeaderHeaderCache(NodeStatus status)
+    public LeaderHeaderCache(ReplicaStatus status)
     {
         _leader = status.Leader;
         _term = status.Term;
@@ -36,6 +36,6 @@ internal sealed class LeaderHeaderCache
     public string TermText { get; }
 
     /// <summary>True if the header values still match the status.</summary>
-    public bool Matches(NodeStatus status) =>
+    public bool Matches(ReplicaStatus status) =>
         status.Leader == _leader && status.Term == _term && ReferenceEquals(status.Configuration, _members);
 }

@@ -116,25 +116,25 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         {
             byte[] first = lease.Keys.First();
             int commonBytes = first.AsSpan().CommonPrefixLength(lease.Keys.Last());
-            Note(KeyRange.Prefix(first.AsMemory(0, commonBytes)), access);
+            Note(KvRange.Prefix(first.AsMemory(0, commonBytes)), access);
             return;
         }
 
         foreach (byte[] key in lease.Keys)
         {
-            Note(KeyRange.Only(key), access);
+            Note(KvRange.Only(key), access);
         }
     }
 
     /// <summary>Records that a part of a transaction has read keys at a revision of its own.</summary>
-    public void NotePastRead(KeyRange keys, long revision) => Add(new AuditedKeys(keys, IsWrite: false, revision));
+    public void NotePastRead(KvRange keys, long revision) => Add(new AuditedKeys(keys, IsWrite: false, revision));
 
     /// <summary>Records the leases under which a transaction puts keys.</summary>
     public void NoteLeases(KvTransaction transaction)
     {
         foreach ((ReadOnlyMemory<byte> key, long lease) in transaction.LeasedKeys)
         {
-            Add(new AuditedKeys(KeyRange.Only(key.ToArray()), IsWrite: true, Lease: lease));
+            Add(new AuditedKeys(KvRange.Only(key.ToArray()), IsWrite: true, Lease: lease));
         }
     }
 
@@ -209,17 +209,17 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         ReadOnlyMemory<byte>? end = one.Keys.End;
         if (end?.Length > MaxFailedKeyBytes)
         {
-            end = KeyRange.Prefix(end.Value[..MaxFailedKeyBytes]).End;
+            end = KvRange.Prefix(end.Value[..MaxFailedKeyBytes]).End;
         }
 
         return one with
         {
-            Keys = end is null ? KeyRange.From(start) : KeyRange.Between(start, end.Value),
+            Keys = end is null ? KvRange.From(start) : KvRange.Between(start, end.Value),
         };
     }
 
     /// <summary>Records keys that a request accesses or refers to.</summary>
-    public void Note(KeyRange keys, KeyAccess access)
+    public void Note(KvRange keys, KeyAccess access)
     {
         // A written key is listed separately even if it lies in a listed range. A key that is both read and written is
         // listed once.
@@ -274,7 +274,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 /// <summary>A key or range in a line of the audit log.</summary>
 /// <param name="Revision">The revision at which they were read; 0 for that of the line.</param>
 /// <param name="Lease">The lease under which a transaction puts the key; 0 for none.</param>
-internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite, long Revision = 0, long Lease = 0);
+internal readonly record struct AuditedKeys(KvRange Keys, bool IsWrite, long Revision = 0, long Lease = 0);
 
 /// <summary>A line of the audit log.</summary>
 /// <param name="Skipped">How many lines were discarded by throttling before this line.</param>

@@ -14,13 +14,13 @@ internal static class KeyRangeJsonWriter
     /// <summary>The suffix that marks a field as base64url-encoded.</summary>
     public const string BytesSuffix = "64";
 
-    public static void Write(Utf8JsonWriter json, KeyRange keys)
+    public static void Write(Utf8JsonWriter json, KvRange keys)
     {
-        if (keys.IsSameAs(KeyRange.Only(keys.Start)))
+        if (keys.IsSameAs(KvRange.Only(keys.Start)))
         {
             Write(json, "key", keys.Start);
         }
-        else if (keys.IsSameAs(KeyRange.Prefix(keys.Start)))
+        else if (keys.IsSameAs(KvRange.Prefix(keys.Start)))
         {
             Write(json, "prefix", keys.Start);
         }

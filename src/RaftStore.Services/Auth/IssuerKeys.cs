@@ -131,7 +131,7 @@ internal sealed partial class IssuerKeys(
 
             AuthChange change = new(rules.Revision, rules.IsEnabled) { Puts = [fetched] };
             long deadlineMs = host.Clock.NowMs + settings.RequestTimeoutMs;
-            WriteOutcome outcome = await host.StartedReplica.WriteAsync(
+            ProposalOutcome outcome = await host.StartedReplica.WriteAsync(
                 GuardedCommand.Encode(Credential.Cluster, change.Encode()),
                 deadlineMs
             );

@@ -70,7 +70,7 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
         using CapturedState? captured = await replica.CaptureAsync();
         if (captured is null)
         {
-            NodeStatus status = replica.Status;
+            ReplicaStatus status = replica.Status;
             if (status.Divergence is not null)
             {
                 return OutcomeMapper.Diverged();

@@ -15,7 +15,7 @@ internal static class OutcomeMapper
 
     /// <summary>The error for a write.</summary>
     /// <returns>Null if the write was applied.</returns>
-    public static Problem? OfWrite(in WriteOutcome outcome) =>
+    public static Problem? OfWrite(in ProposalOutcome outcome) =>
         outcome.Certainty switch
         {
             WriteCertainty.Applied => OfResult(outcome.Result),

@@ -27,7 +27,7 @@ internal static class EtcdMessages
     public static ResponseHeader Header(this NodeService node) => node.Host.Header();
 
     /// <summary>The message for an item.</summary>
-    public static KeyValue ToMessage(this in KvItem item) =>
+    public static KeyValue ToMessage(this in StoredItem item) =>
         new()
         {
             Key = item.Key,
@@ -39,12 +39,12 @@ internal static class EtcdMessages
         };
 
     /// <summary>The message for an item; null if there is no item.</summary>
-    public static KeyValue? ToMessage(this KvItem? item) => item?.ToMessage();
+    public static KeyValue? ToMessage(this StoredItem? item) => item?.ToMessage();
 
     /// <summary>Converts etcd's key and range end into a key range.</summary>
     /// <param name="end">The end of the range. An empty range end selects a single key, and a zero byte selects all
     /// keys from <paramref name="key"/> onwards.</param>
-    public static KeyRange ToRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
+    public static KvRange ToRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
     {
         if (key.IsEmpty)
         {
@@ -53,10 +53,10 @@ internal static class EtcdMessages
 
         if (end.IsEmpty)
         {
-            return KeyRange.Only(key);
+            return KvRange.Only(key);
         }
 
-        return end.Span is [0] ? KeyRange.From(key) : KeyRange.Between(key, end);
+        return end.Span is [0] ? KvRange.From(key) : KvRange.Between(key, end);
     }
 
     /// <summary>The store's query for a range request.</summary>

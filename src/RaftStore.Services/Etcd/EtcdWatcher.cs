@@ -79,7 +79,7 @@ internal sealed class EtcdWatcher : IWatchListener
     /// <summary>
     /// The messages that have been read from the stream, but not sent yet; null while the watch is idle.
     /// </summary>
-    public List<WatchMessage>? Unsent { get; set; }
+    public List<WatchedRevision>? Unsent { get; set; }
 
     /// <summary>
     /// True while the watch waits for history or memory. Only the task that waits may use <see cref="Stream"/> then.
@@ -95,7 +95,7 @@ internal sealed class EtcdWatcher : IWatchListener
     /// <summary>The query for a watch request; null if the requested range is empty.</summary>
     public static WatchQuery? ToQuery(WatchCreateRequest request)
     {
-        KeyRange range = EtcdMessages.ToRange(request.Key.IsEmpty ? new byte[1] : request.Key, request.RangeEnd);
+        KvRange range = EtcdMessages.ToRange(request.Key.IsEmpty ? new byte[1] : request.Key, request.RangeEnd);
         return range.IsEmpty
             ? null
             : new WatchQuery(range)
@@ -131,12 +131,12 @@ internal sealed class EtcdWatcher : IWatchListener
     /// </param>
     public void AddEvents(WatchBatch batch, int waitingWatches, bool isEncoded)
     {
-        List<WatchMessage> messages = Unsent!;
+        List<WatchedRevision> messages = Unsent!;
         List<WatchedChange> events = new(messages.Count);
         long bytes = 0;
         int revisions = 0;
         bool isBehind = (long)messages.Count * waitingWatches > MaxSeparate;
-        foreach (WatchMessage message in messages)
+        foreach (WatchedRevision message in messages)
         {
             // Many clients reject messages larger than 4 MiB, so a batch for a slow client must stay below that size.
             bool isSeparate =

@@ -304,7 +304,7 @@ internal sealed class WatchSession : IAsyncDisposable
     /// node has applied every entry that it knows of. At worst, such a watch also reports a write that another node had
     /// just acknowledged, as any watch in etcd may.
     /// </summary>
-    private bool NeedsConfirmation(NodeStatus status) =>
+    private bool NeedsConfirmation(ReplicaStatus status) =>
         !status.IsLeaderless
         && (
             _host.Clock.NowMs >= _confirmedUntilMs

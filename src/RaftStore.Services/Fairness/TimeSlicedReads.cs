@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Services.Fairness;
@@ -42,11 +43,11 @@ internal static class TimeSlicedReads
     }
 
     /// <inheritdoc cref="RangeCursor.Items"/>
-    public static async IAsyncEnumerable<Kv.KvItem> ItemsAsync(this RangeCursor cursor, Func<ScanTimeSlice> nextSlice)
+    public static async IAsyncEnumerable<StoredItem> ItemsAsync(this RangeCursor cursor, Func<ScanTimeSlice> nextSlice)
     {
-        foreach (IReadOnlyList<Kv.KvItem> batch in cursor.Batches())
+        foreach (IReadOnlyList<StoredItem> batch in cursor.Batches())
         {
-            foreach (Kv.KvItem item in batch)
+            foreach (StoredItem item in batch)
             {
                 yield return item;
             }

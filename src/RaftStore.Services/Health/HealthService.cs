@@ -9,7 +9,6 @@ using RaftStore.Services.Backup;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 using static RaftStore.Contracts.HealthImpacts;
-using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Services.Health;
 
@@ -174,7 +173,7 @@ internal sealed class HealthService(
     /// </summary>
     /// <param name="status">The status that this node is about to report.</param>
     /// <param name="showsDetails">False for a caller who may not see paths and addresses.</param>
-    public List<HealthProblem> FindAdvice(Contracts.NodeStatus status, bool showsDetails)
+    public List<HealthProblem> FindAdvice(NodeStatus status, bool showsDetails)
     {
         ConnectionUse connections = status.Connections!;
         bool lacksFiles = connections.LimitedBy == "open-files";
@@ -323,7 +322,7 @@ internal sealed class HealthService(
         return problems;
     }
 
-    private static HealthFault? FindGreedyClient(Contracts.NodeStatus status) =>
+    private static HealthFault? FindGreedyClient(NodeStatus status) =>
         status.Queued is [{ Waiting: >= ManyQueued } most, ..]
             ? new(
                 "The node is overloaded",
@@ -339,7 +338,7 @@ internal sealed class HealthService(
         node.View is { } view
         && QuotaUsage.Of(view, settings.QuotaBytes) is { Percent: >= HighUse * 100, IsNearlyFull: false };
 
-    private HealthFault? FindPlaintext(Contracts.NodeStatus status)
+    private HealthFault? FindPlaintext(NodeStatus status)
     {
         List<string> exposed = [];
         Member? self = node.Members?.Find(node.Id);
@@ -471,7 +470,7 @@ internal sealed class HealthService(
 
     private HealthFault? FindFullDisk()
     {
-        NodeStatus? status = node.StatusOrNull;
+        ReplicaStatus? status = node.StatusOrNull;
         if (status is not { HasLogSpace: false })
         {
             return null;

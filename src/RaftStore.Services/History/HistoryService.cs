@@ -16,7 +16,7 @@ namespace RaftStore.Services.History;
 /// <param name="MaxChanges">The most changes to list for each revision.</param>
 /// <param name="MinDeletes">Only revisions that deleted at least this many keys are listed.</param>
 internal sealed record ChangeLogQuery(
-    KeyRange Range,
+    KvRange Range,
     Moment? Since,
     Moment? Until,
     int MaxRevisions,
@@ -28,7 +28,7 @@ internal sealed record ChangeLogQuery(
 /// <param name="To">Null for now.</param>
 /// <param name="Cursor">Where the page begins; null for the first page.</param>
 internal sealed record DiffQuery(
-    KeyRange Range,
+    KvRange Range,
     Moment From,
     Moment? To,
     int MaxKeys,
@@ -147,7 +147,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     public async ValueTask<DeletionResponse> PreviewDeletionAsync(
         ServiceCallContext call,
         KvReader reader,
-        KeyRange range
+        KvRange range
     )
     {
         DeletionPreview preview = new(reader, range);
@@ -333,7 +333,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         RevertPreview preview = new(read.Reader!, query.ToCommand(revision, unchangedSince: null));
         int maxCost = read.View!.Limits.MaxRequestCost;
         await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
-        foreach (KeyRange keys in preview.RevisionKeys)
+        foreach (KvRange keys in preview.RevisionKeys)
         {
             call.Audit?.Note(keys, access);
         }

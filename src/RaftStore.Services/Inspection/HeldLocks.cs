@@ -92,7 +92,7 @@ internal static class HeldLocks
             claim.Key.Span,
             reader.View.Revision,
             LockClaim.MaxTextBytes,
-            out KvItem item,
+            out StoredItem item,
             out _,
             out Attribution attribution
         );

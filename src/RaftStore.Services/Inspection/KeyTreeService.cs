@@ -53,7 +53,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         Func<ScanTimeSlice> nextSlice
     )
     {
-        KeyRange all = KeyRange.Prefix(prefix);
+        KvRange all = KvRange.Prefix(prefix);
         List<PrefixNode> entries = [];
         int bytes = 0;
         ReadOnlyMemory<byte>? start = from.AsSpan().SequenceCompareTo(prefix) > 0 ? from : prefix;
@@ -72,7 +72,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
                 return (entries, name);
             }
 
-            KeyRange below = isPrefix ? KeyRange.Prefix(name) : KeyRange.Only(name);
+            KvRange below = isPrefix ? KvRange.Prefix(name) : KvRange.Only(name);
             long keys = await reader.Read(rest with { Range = below }).CountAsync(nextSlice);
             entries.Add(isPrefix ? new PrefixNode(name, IsPrefix: true, keys, Bytes: null) : first);
             start = below.End;
@@ -88,7 +88,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     /// </summary>
     public async Task<PrefixUsage> MeasureAsync(KvReader reader, byte[] prefix, CancellationToken cancellationToken)
     {
-        reader.View.Demand(KeyRange.Prefix(prefix));
+        reader.View.Demand(KvRange.Prefix(prefix));
         if (FindCached(prefix, reader.View.Revision) is { } cached)
         {
             return cached;
@@ -102,7 +102,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
                 return justMeasured;
             }
 
-            PrefixUsage usage = await ScanAsync(reader, KeyRange.Prefix(prefix), cancellationToken);
+            PrefixUsage usage = await ScanAsync(reader, KvRange.Prefix(prefix), cancellationToken);
             _cache =
             [
                 new(prefix, usage, time.GetTimestamp()),
@@ -119,7 +119,7 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _scanning.Dispose();
 
-    private async Task<PrefixUsage> ScanAsync(KvReader reader, KeyRange range, CancellationToken cancellationToken)
+    private async Task<PrefixUsage> ScanAsync(KvReader reader, KvRange range, CancellationToken cancellationToken)
     {
         // Skip the levels that all keys share, such as Kubernetes' "/registry/".
         RangeQuery all = new(range);

@@ -14,15 +14,15 @@ internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
 
     public byte[] ToBytes() => Encoding.Latin1.GetBytes(Latin1);
 
-    public KeyRange ToRange() => IsPrefix ? KeyRange.Prefix(ToBytes()) : KeyRange.Only(ToBytes());
+    public KvRange ToRange() => IsPrefix ? KvRange.Prefix(ToBytes()) : KvRange.Only(ToBytes());
 
-    public static SampledKey Of(KeyRange range)
+    public static SampledKey Of(KvRange range)
     {
         ReadOnlySpan<byte> start = range.Start.Span;
         ReadOnlySpan<byte> end = range.End.GetValueOrDefault().Span;
         bool isKey = end is [.. var head, 0] && head.SequenceEqual(start);
         int length =
-            isKey || KeyRange.Prefix(range.Start).Contains(range) ? start.Length : start.CommonPrefixLength(end);
+            isKey || KvRange.Prefix(range.Start).Contains(range) ? start.Length : start.CommonPrefixLength(end);
         return new SampledKey(
             Encoding.Latin1.GetString(start[..Math.Min(length, MaxBytes)]),
             !isKey || length > MaxBytes
@@ -75,7 +75,7 @@ internal sealed class TrafficSampler(TimeProvider time)
     /// An observer for the request's permission checks (<see cref="AccountPermissions.WithObserver"/>); null if the
     /// request is not sampled.
     /// </returns>
-    public Action<KeyRange, KeyAccess>? Sample(in Caller caller) =>
+    public Action<KvRange, KeyAccess>? Sample(in Caller caller) =>
         _current is { } window && Random.Shared.Next(window.Stride) == 0 && caller.Account != AuthAccount.ClusterNumber
             ? Observe(window, new SampledClient(caller.Name, caller.From))
             : null;
@@ -112,7 +112,7 @@ internal sealed class TrafficSampler(TimeProvider time)
         }
     }
 
-    private Action<KeyRange, KeyAccess>? Observe(SamplingWindow window, SampledClient client)
+    private Action<KvRange, KeyAccess>? Observe(SamplingWindow window, SampledClient client)
     {
         lock (_gate)
         {

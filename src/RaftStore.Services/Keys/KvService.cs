@@ -114,11 +114,11 @@ internal sealed class KvService(
     }
 
     /// <summary>True if the caller may read a range at this moment, as far as this node knows.</summary>
-    public bool MayStillRead(in ServiceCallContext call, KeyRange range) =>
+    public bool MayStillRead(in ServiceCallContext call, KvRange range) =>
         permissions.PermissionsOf(call.Caller).MayRead(range);
 
     /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
-    public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCallContext call, KeyRange range)
+    public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCallContext call, KvRange range)
     {
         using KvReader? before = Replica.OpenReader();
         return WithReader(await WriteAsync(call, new DeleteRangeCommand(range, wantsPrevious: true)), before);
@@ -494,7 +494,12 @@ internal sealed class KvService(
                 );
             }
 
-            WriteOutcome written = await Replica.WriteAsync(command, DeadlineOf(call), resumeOn, call.WaitsForLeader);
+            ProposalOutcome written = await Replica.WriteAsync(
+                command,
+                DeadlineOf(call),
+                resumeOn,
+                call.WaitsForLeader
+            );
             isApplied = written.Certainty == WriteCertainty.Applied;
             extraCost = RequestCost.SeatsOf(written.Result.Cost);
             fairness.Charge(call.Caller, written.Result.Cost);
@@ -518,10 +523,10 @@ internal sealed class KvService(
             0,
             null
         );
-        return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
+        return OutcomeOf(call, new ProposalOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
     }
 
-    private static ChangeOutcome OutcomeOf(in ServiceCallContext call, in WriteOutcome written)
+    private static ChangeOutcome OutcomeOf(in ServiceCallContext call, in ProposalOutcome written)
     {
         bool hasLoginEnded = written.Result.Status == KvStatus.Unauthenticated && call.Caller.IsAuthenticated;
         Problem? problem = hasLoginEnded ? Authorizer.LoginEnded() : OutcomeMapper.OfWrite(written);
@@ -587,7 +592,7 @@ internal sealed class KvService(
         KvReader? reader = constraints.ReadsKeys ? Replica.OpenReader() : null;
         KvView? view = constraints.ReadsKeys ? reader?.View : View;
         Problem? problem = CheckView(view, constraints, stalenessMs);
-        Action<KeyRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false }
+        Action<KvRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false }
             ? traffic.Sample(call.Caller)
             : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null || observer is not null))

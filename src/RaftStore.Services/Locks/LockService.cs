@@ -305,7 +305,7 @@ internal sealed class LockService(
             return await _waiters.WaitAsync(ticket, waitMs, cancellationToken);
         }
 
-        KeyRange keys = LockClaim.RangeOf(ticket.Claim.Name.Span);
+        KvRange keys = LockClaim.RangeOf(ticket.Claim.Name.Span);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task<bool> turn = _waiters.WaitAsync(ticket, waitMs, end.Token);
         Task first = await Task.WhenAny(

@@ -129,10 +129,10 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     public bool IsServing => _serving.Task.IsCompleted;
 
     /// <summary>The node's latest status. Needs <see cref="IsStarted"/>.</summary>
-    public NodeStatus Status => host.StartedReplica.Status;
+    public ReplicaStatus Status => host.StartedReplica.Status;
 
     /// <summary>The node's latest status; null before it has started.</summary>
-    public NodeStatus? StatusOrNull => host.Replica?.Status;
+    public ReplicaStatus? StatusOrNull => host.Replica?.Status;
 
     /// <summary>How many requests are waiting for the cluster. Needs <see cref="IsStarted"/>.</summary>
     public int Waiters => host.StartedReplica.Waiters;

@@ -17,16 +17,17 @@ internal sealed class WatchBacklog
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <summary>Counts a message that a group has queued.</summary>
-    public void Add(WatchMessage message) => Interlocked.Add(ref _bytes, Measure(message, references: 1, boundary: 1));
+    public void Add(WatchedRevision message) =>
+        Interlocked.Add(ref _bytes, Measure(message, references: 1, boundary: 1));
 
     /// <summary>Stops counting a message.</summary>
-    public void Remove(WatchMessage message) =>
+    public void Remove(WatchedRevision message) =>
         Interlocked.Add(ref _bytes, -Measure(message, references: -1, boundary: 0));
 
     /// <param name="boundary">
     /// The count that a change has after its first reference was added, or after its last one was removed.
     /// </param>
-    private static long Measure(WatchMessage message, int references, int boundary)
+    private static long Measure(WatchedRevision message, int references, int boundary)
     {
         long bytes = MessageBytes;
         for (int i = 0; i < message.Changes.Count; i++)

@@ -21,7 +21,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     /// </summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
-    private List<WatchMessage>? _unread;
+    private List<WatchedRevision>? _unread;
     private long _unreadBytes;
     private long _after = after;
 
@@ -58,7 +58,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     }
 
     /// <summary>Adds a message and wakes the watches.</summary>
-    public void Publish(WatchMessage message)
+    public void Publish(WatchedRevision message)
     {
         lock (_caughtUp)
         {
@@ -131,7 +131,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     /// <returns>False if some of the messages were already discarded.</returns>
     public bool TryRead(
         LinkedListNode<WatchStream> member,
-        List<WatchMessage> into,
+        List<WatchedRevision> into,
         long? permitBytes,
         out bool hasAll,
         out long neededBytes
@@ -146,7 +146,7 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
                 return false;
             }
 
-            ReadOnlySpan<WatchMessage> rest = MessagesAfter(member.Value.Revision);
+            ReadOnlySpan<WatchedRevision> rest = MessagesAfter(member.Value.Revision);
             int count = 0;
             long bytes = 0;
             long maxBytes = Math.Min(permitBytes ?? ReadBytes, ReadBytes);
@@ -184,9 +184,9 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
         }
     }
 
-    private ReadOnlySpan<WatchMessage> MessagesAfter(long revision)
+    private ReadOnlySpan<WatchedRevision> MessagesAfter(long revision)
     {
-        ReadOnlySpan<WatchMessage> all = CollectionsMarshal.AsSpan(_unread);
+        ReadOnlySpan<WatchedRevision> all = CollectionsMarshal.AsSpan(_unread);
         int first = all.Length;
         while (first > 0 && all[first - 1].Revision > revision)
         {

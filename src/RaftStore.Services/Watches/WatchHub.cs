@@ -78,7 +78,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private readonly List<WatchedChange> _copied = [];
 
     /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
-    private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
+    private readonly Dictionary<WatchGroup, WatchedRevision?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
     private readonly HashSet<IWatchListener> _afterDispatch = [];
 
@@ -293,7 +293,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
-    private void CheckStall(NodeStatus status, long applyTimeUs)
+    private void CheckStall(ReplicaStatus status, long applyTimeUs)
     {
         long nowMs = host.Clock.NowMs;
         if (nowMs < _nextCheckMs)
@@ -399,9 +399,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
                 continue;
             }
 
-            if (!_open.TryGetValue(group, out WatchMessage? message))
+            if (!_open.TryGetValue(group, out WatchedRevision? message))
             {
-                _open.Add(group, message = new WatchMessage(_openRevision));
+                _open.Add(group, message = new WatchedRevision(_openRevision));
             }
 
             if (message is not null)
@@ -453,7 +453,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private void DropLargestMessages()
     {
         _openBytes = 0;
-        foreach ((WatchGroup group, WatchMessage? message) in _open.OrderBy(open => open.Value?.MemoryBytes))
+        foreach ((WatchGroup group, WatchedRevision? message) in _open.OrderBy(open => open.Value?.MemoryBytes))
         {
             bool fits = _openBytes + message?.MemoryBytes <= host.Budget.Responses.MaxPermitBytes / 2;
             _openBytes += fits ? message!.MemoryBytes : 0;
@@ -470,7 +470,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private void Publish()
     {
         long beforeBytes = _backlog.Bytes;
-        foreach ((WatchGroup group, WatchMessage? message) in _open)
+        foreach ((WatchGroup group, WatchedRevision? message) in _open)
         {
             if (message is null)
             {

@@ -24,7 +24,7 @@ internal sealed class WatchReader
     /// ended (<see cref="WatchStream.ResumeAt"/>, <see cref="WatchStream.IsStalled"/>).
     /// </param>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
-    public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
+    public async ValueTask ReadAsync(List<WatchedRevision> into, TimeSpan timeout, CancellationToken cancellationToken)
     {
         // One burst must not leave an idle watch with a long, empty list.
         into.Clear();

@@ -144,7 +144,7 @@ internal sealed class WatchStream : IDisposable
     /// memory.
     /// </returns>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
-    public bool TryReadNew(List<WatchMessage> into)
+    public bool TryReadNew(List<WatchedRevision> into)
     {
         if (ReadsHistory)
         {
@@ -168,7 +168,11 @@ internal sealed class WatchStream : IDisposable
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="timeout">How long to wait for memory.</param>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
-    public async ValueTask CatchUpAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
+    public async ValueTask CatchUpAsync(
+        List<WatchedRevision> into,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         await YieldIfBehind();
         NextRead next = Read(into, mayReadHistory: true, out long neededBytes);
@@ -225,7 +229,7 @@ internal sealed class WatchStream : IDisposable
     private ScanTimeSlice YieldIfBehind() => ReadsHistory ? Owner.Fairness.NextTimeSlice(Owner.Caller) : default;
 
     /// <summary>Makes sure that the reader is woken for its next read.</summary>
-    private void EndRead(List<WatchMessage> read, NextRead next)
+    private void EndRead(List<WatchedRevision> read, NextRead next)
     {
         if (read.Count == 0)
         {
@@ -249,7 +253,7 @@ internal sealed class WatchStream : IDisposable
     /// <param name="neededBytes">
     /// If not 0, nothing was read, because the watch first needs a permit of this size.
     /// </param>
-    private NextRead Read(List<WatchMessage> into, bool mayReadHistory, out long neededBytes)
+    private NextRead Read(List<WatchedRevision> into, bool mayReadHistory, out long neededBytes)
     {
         // Without a permit, the first attempt only finds out how large the messages are.
         GroupRead read = ReadGroup(into);
@@ -280,7 +284,7 @@ internal sealed class WatchStream : IDisposable
     /// Takes as many of the group's messages as the permit covers. Sets <see cref="ReadsHistory"/> if the group no
     /// longer has the next messages, and clears it otherwise.
     /// </summary>
-    private GroupRead ReadGroup(List<WatchMessage> into)
+    private GroupRead ReadGroup(List<WatchedRevision> into)
     {
         // Read the hub's revision before reading the group's messages. A message that is published in the meantime is
         // not missed: either the group returns the message, or the message wakes this watch.
@@ -326,7 +330,7 @@ internal sealed class WatchStream : IDisposable
         return false;
     }
 
-    private NextRead ReadHistory(List<WatchMessage> into, out long neededBytes)
+    private NextRead ReadHistory(List<WatchedRevision> into, out long neededBytes)
     {
         // Skip ahead over revisions with no changes for this watch. Without this skip, the watch could fail on a
         // compacted revision that has no changes for it.
@@ -352,7 +356,7 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <returns>0, or the size of the permit that the watch needs first.</returns>
-    private long ReadPiece(KvReader reader, List<WatchMessage> into)
+    private long ReadPiece(KvReader reader, List<WatchedRevision> into)
     {
         // Settle for a smaller piece, because other clients may hold most of the memory, and never read.
         long neededBytes = Math.Min(Owner.PieceBytes, Memory.CapacityBytes / 4);

@@ -4,7 +4,7 @@ using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
-using Operation = RaftStore.Verification.Operations.Operation;
+using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 

@@ -1,6 +1,5 @@
 using RaftStore.Client;
 using RaftStore.Verification.Operations;
-using Operation = RaftStore.Verification.Operations.Operation;
 
 namespace RaftStore.Kvctl.Check;
 

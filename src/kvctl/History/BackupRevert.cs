@@ -1,6 +1,7 @@
 using RaftStore.Backup;
 using RaftStore.Client;
 using RaftStore.Contracts;
+using RaftStore.Kv;
 using RaftStore.Kvctl.Backups;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Sessions;
@@ -186,9 +187,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
         );
         using Kv.Store.KvStore store = restored.Store;
         using Kv.Reads.KvReader reader = store.OpenReader()!;
-        Kv.KeyRange keys = range.IsOneKey
-            ? Kv.KeyRange.Only(range.Start.Memory)
-            : Kv.KeyRange.Prefix(range.Start.Memory);
+        KvRange keys = range.IsOneKey ? KvRange.Only(range.Start.Memory) : KvRange.Prefix(range.Start.Memory);
         _backup =
         [
             .. reader

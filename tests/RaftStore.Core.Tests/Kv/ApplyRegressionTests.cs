@@ -27,8 +27,8 @@ public sealed class ApplyRegressionTests
             Apply(PutCommand.Encode(Bytes.Numbered("q/b", i), new byte[1 << 20]));
         }
 
-        byte[] read = RangeQueryCodec.Encode(new RangeQuery(KeyRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
-        byte[] delete = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("q/a")), false);
+        byte[] read = RangeQueryCodec.Encode(new RangeQuery(KvRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
+        byte[] delete = DeleteRangeCommand.Encode(KvRange.Prefix(Bytes.Of("q/a")), false);
         KvResult result = Apply(
             Guards.Once(
                 "key",

@@ -10,7 +10,7 @@ namespace RaftStore.Kv.Tests;
 public sealed class CostMeterTests : IDisposable
 {
     private const int Keys = 10_000;
-    private static readonly KeyRange All = KeyRange.Prefix(Bytes.Of("t/"));
+    private static readonly KvRange All = KvRange.Prefix(Bytes.Of("t/"));
     private static readonly KvCompare EveryKey = new(
         All.Start,
         All,
@@ -37,7 +37,7 @@ public sealed class CostMeterTests : IDisposable
         using KvReader pin = _store.OpenReader(ReaderKind.Node)!;
         for (int kept = 0; kept < Keys; kept += 1000)
         {
-            _store.ApplyNext(DeleteRangeCommand.Encode(KeyRange.Between(Key(kept + 1), Key(kept + 1000))));
+            _store.ApplyNext(DeleteRangeCommand.Encode(KvRange.Between(Key(kept + 1), Key(kept + 1000))));
         }
 
         long compacted = _store.Current.Revision;
@@ -119,7 +119,7 @@ public sealed class CostMeterTests : IDisposable
     {
         using KvReader reader = _store.OpenReader()!;
         Fill("u/");
-        RangeQuery newer = new(KeyRange.From(Bytes.Of("u/")));
+        RangeQuery newer = new(KvRange.From(Bytes.Of("u/")));
 
         Assert.False(reader.Read(newer).TryCount(out _));
         Assert.Equal([0, 0], reader.Read(newer).Batches().Select(batch => batch.Count));
@@ -137,14 +137,14 @@ public sealed class CostMeterTests : IDisposable
     {
         byte[][] own = [.. Enumerable.Range(0, 3).Select(i => Bytes.Of($"u/{new string('k', padding)}{i}"))];
         Array.ForEach(own, key => _store.ApplyNext(PutCommand.Encode(key, "v"u8)));
-        long revision = _store.ApplyNext(DeleteRangeCommand.Encode(KeyRange.From(default))).Revision;
+        long revision = _store.ApplyNext(DeleteRangeCommand.Encode(KvRange.From(default))).Revision;
         using KvReader reader = _store.OpenReader()!;
         List<DiffCursor?> cursors = [null];
         foreach (byte[] key in own)
         {
             DiffPage page = new(
                 reader,
-                KeyRange.Prefix(Bytes.Of("u/")),
+                KvRange.Prefix(Bytes.Of("u/")),
                 (revision - 1, revision),
                 maxKeys: 1,
                 keysOnly: true,

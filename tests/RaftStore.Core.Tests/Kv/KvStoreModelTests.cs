@@ -189,7 +189,7 @@ public sealed class KvStoreModelTests
         long step = Math.Max(1, (view.Revision - view.CompactedRevision) / 12);
         for (long revision = view.CompactedRevision; revision <= view.Revision; revision += step)
         {
-            KeyRange range = commands.Range();
+            KvRange range = commands.Range();
             string[] expected = [.. naive.List(range, revision).Select(version => version.Describe())];
             Assert.Equal(
                 expected,
@@ -211,7 +211,7 @@ public sealed class KvStoreModelTests
             for (int key = 0; key < 24; key += 5)
             {
                 byte[] name = Bytes.Numbered("k", key);
-                bool found = view.TryGet(name, revision, out KvItem item);
+                bool found = view.TryGet(name, revision, out StoredItem item);
                 Assert.Equal(naive.LiveAt(name, revision)?.Describe(), found ? Bytes.Describe(item) : null);
                 Assert.Equal(naive.DeletedRevision(name, revision), view.DeletedRevision(name, revision));
             }
@@ -220,20 +220,20 @@ public sealed class KvStoreModelTests
 
     private static void CompareQueries(KvView view, RangeQuery query, int limit)
     {
-        List<KvItem> all = view.List(query.Range, query.Revision, int.MaxValue, reverse: false).Items;
+        List<StoredItem> all = view.List(query.Range, query.Revision, int.MaxValue, reverse: false).Items;
         query = query with
         {
             Limit = limit,
             Created = new RevisionBounds(query.Revision / 4, 0),
             Modified = new RevisionBounds(0, query.Revision - 1),
         };
-        KvItem[] allowed =
+        StoredItem[] allowed =
         [
             .. all.Where(item => item.CreateRevision >= query.Revision / 4 && item.ModRevision < query.Revision),
         ];
         foreach (RangeSortOrder order in Enum.GetValues<RangeSortOrder>())
         {
-            IComparable Place(KvItem item) =>
+            IComparable Place(StoredItem item) =>
                 order switch
                 {
                     RangeSortOrder.Key => 0,
@@ -242,10 +242,10 @@ public sealed class KvStoreModelTests
                     RangeSortOrder.ModRevision => item.ModRevision,
                     _ => Convert.ToHexString(item.Value.Span),
                 };
-            KvItem[] rising = [.. allowed.OrderBy(Place)];
-            KvItem[] falling =
+            StoredItem[] rising = [.. allowed.OrderBy(Place)];
+            StoredItem[] falling =
                 order == RangeSortOrder.Key ? [.. allowed.Reverse()] : [.. allowed.OrderByDescending(Place)];
-            foreach ((bool isDescending, KvItem[] expected) in new[] { (false, rising), (true, falling) })
+            foreach ((bool isDescending, StoredItem[] expected) in new[] { (false, rising), (true, falling) })
             {
                 var response = view.Query(query with { Order = order, IsDescending = isDescending });
 

@@ -57,7 +57,7 @@ public sealed class KvStorePiecesTests
         }
 
         store.Publish();
-        store.Begin(5_001, 0, DeleteRangeCommand.Encode(KeyRange.Prefix("key"u8.ToArray())));
+        store.Begin(5_001, 0, DeleteRangeCommand.Encode(KvRange.Prefix("key"u8.ToArray())));
         KvResult result;
         int calls = 0;
         for (long before = store.Steps; !store.Continue(100, out result); before = store.Steps)

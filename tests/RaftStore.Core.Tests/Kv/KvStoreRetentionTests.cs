@@ -26,7 +26,7 @@ public sealed class KvStoreRetentionTests
         store.ApplyNext([], 1_100);
         Assert.Equal(3, store.Current.CompactedRevision);
         Assert.Throws<ArgumentOutOfRangeException>(() => store.Current.TryGet("a"u8, 2, out _));
-        Assert.True(store.Current.TryGet("a"u8, 3, out KvItem item));
+        Assert.True(store.Current.TryGet("a"u8, 3, out StoredItem item));
         Assert.Equal("2", Bytes.Text(item.Value));
         store.ApplyNext([], 100_000);
         Assert.Equal(3, store.Current.CompactedRevision);
@@ -124,7 +124,7 @@ public sealed class KvStoreRetentionTests
             store.ApplyNext(PutCommand.Encode(Bytes.Numbered("k", i), "v"u8));
         }
 
-        store.ApplyNext(DeleteRangeCommand.Encode(KeyRange.From(default)));
+        store.ApplyNext(DeleteRangeCommand.Encode(KvRange.From(default)));
         store.ApplyNext(CompactCommand.Encode(52));
 
         // An entry may drop sixteen events that created a key, or one other.
@@ -178,15 +178,15 @@ public sealed class KvStoreRetentionTests
 
         AssertReadable(store.Current);
         Assert.Equal(7 * "v000000".Length + (4 * "even".Length) + (3 * "odd".Length), store.Current.StoredBytes);
-        Assert.True(before.TryGet("odd"u8, 2, out KvItem item));
+        Assert.True(before.TryGet("odd"u8, 2, out StoredItem item));
         Assert.Equal("v000001", Bytes.Text(item.Value));
 
         static void AssertReadable(KvView view)
         {
             for (int revision = 16; revision <= 21; revision++)
             {
-                Assert.True(view.TryGet("odd"u8, revision, out KvItem odd));
-                Assert.True(view.TryGet("even"u8, revision, out KvItem even));
+                Assert.True(view.TryGet("odd"u8, revision, out StoredItem odd));
+                Assert.True(view.TryGet("even"u8, revision, out StoredItem even));
                 Assert.Equal(revision, Math.Max(odd.ModRevision, even.ModRevision));
                 Assert.Equal(revision - 1, Math.Min(odd.ModRevision, even.ModRevision));
             }
@@ -213,7 +213,7 @@ public sealed class KvStoreRetentionTests
             {
                 Assert.Equal(
                     expected[revision],
-                    view.TryGet("a"u8, revision, out KvItem item) ? Bytes.Text(item.Value) : null
+                    view.TryGet("a"u8, revision, out StoredItem item) ? Bytes.Text(item.Value) : null
                 );
             }
 

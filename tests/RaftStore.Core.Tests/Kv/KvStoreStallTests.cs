@@ -44,7 +44,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         while (store.HasBacklog())
         {
             Apply(store, state, ++puts, put);
-            Assert.True(store.Current.TryGet("hot"u8, 1 + Versions + puts, out KvItem item));
+            Assert.True(store.Current.TryGet("hot"u8, 1 + Versions + puts, out StoredItem item));
             Assert.Equal(Versions + puts, item.Version);
         }
 
@@ -71,7 +71,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
             for (int part = 0; part < Keys; part += 10_000)
             {
                 // The cost of ten thousand deletions is limited by their number, not by the slices tested here.
-                KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + 10_000));
+                KvRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + 10_000));
                 store.ApplyNext(DeleteRangeCommand.Encode(range));
             }
         }

@@ -247,7 +247,7 @@ public sealed class KvStoreTests
         }
 
         KvView view = _store.Current;
-        KeyRange all = Bytes.Range("", null);
+        KvRange all = Bytes.Range("", null);
         Assert.Equal((4, false), Page(view.List(all, 5, 100, reverse)));
         Assert.Equal((4, false), Page(view.List(all, 5, 4, reverse)));
         Assert.Equal((3, true), Page(view.List(all, 5, 3, reverse)));
@@ -265,21 +265,23 @@ public sealed class KvStoreTests
         Assert.Equal("0001", End([0, 0]));
 
         static string? End(ReadOnlySpan<byte> prefix) =>
-            KeyRange.Prefix(prefix.ToArray()).End is { } end ? Convert.ToHexString(end.Span) : null;
+            KvRange.Prefix(prefix.ToArray()).End is { } end ? Convert.ToHexString(end.Span) : null;
     }
 
-    private static (int Count, bool More) Page((List<KvItem> Items, long Count, bool More) page) =>
+    private static (int Count, bool More) Page((List<StoredItem> Items, long Count, bool More) page) =>
         (page.Items.Count, page.More);
 
     private KvResult Apply(byte[] command) => _store.ApplyNext(command);
 
     private string? Item(string key, long? revision = null) =>
-        _store.Current.TryGet(Bytes.Of(key), revision ?? _store.Current.Revision, out KvItem item)
+        _store.Current.TryGet(Bytes.Of(key), revision ?? _store.Current.Revision, out StoredItem item)
             ? Bytes.Describe(item)
             : null;
 
     private string? Value(string key) =>
-        _store.Current.TryGet(Bytes.Of(key), _store.Current.Revision, out KvItem item) ? Bytes.Text(item.Value) : null;
+        _store.Current.TryGet(Bytes.Of(key), _store.Current.Revision, out StoredItem item)
+            ? Bytes.Text(item.Value)
+            : null;
 
     private string[] Keys(long revision) =>
         [

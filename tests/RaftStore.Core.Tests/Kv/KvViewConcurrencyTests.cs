@@ -82,9 +82,9 @@ public sealed class KvViewConcurrencyTests
         long writes = Math.Max(0, revision - 1);
         long round = writes / KeysOfARound;
         long ahead = writes % KeysOfARound;
-        List<KvItem> items = view.List(KeyRange.From(default), revision, 1_000, reverse: false).Items;
+        List<StoredItem> items = view.List(KvRange.From(default), revision, 1_000, reverse: false).Items;
         Assert.Equal(round == 0 ? ahead : KeysOfARound, items.Count);
-        Assert.Equal(items.Count, view.Count(KeyRange.From(default), revision));
+        Assert.Equal(items.Count, view.Count(KvRange.From(default), revision));
         for (int key = 0; key < items.Count; key++)
         {
             long expected = key < ahead ? round + 1 : round;

@@ -12,7 +12,7 @@ public sealed class MemoryRulesTests : IDisposable
 {
     private const int Quota = 4 << 20;
 
-    private static readonly KeyRange All = KeyRange.From(default);
+    private static readonly KvRange All = KvRange.From(default);
 
     private readonly KvStore _store = new();
 
@@ -290,7 +290,7 @@ public sealed class MemoryRulesTests : IDisposable
         byte[][] log =
         [
             .. Enumerable.Range(0, 4).Select(i => PutCommand.Encode(Bytes.Numbered("k", i), new byte[1 << 20])),
-            DeleteRangeCommand.Encode(KeyRange.From(default)),
+            DeleteRangeCommand.Encode(KvRange.From(default)),
             CompactCommand.Encode(6),
             [],
             StoreWriting.Setting("quotaBytes", 1 << 30),
@@ -309,7 +309,7 @@ public sealed class MemoryRulesTests : IDisposable
             2,
             0,
             0,
-            new KvItem("k"u8.ToArray(), new byte[HardLimits.MaxValueBytes], 2, 2, 1, 0)
+            new StoredItem("k"u8.ToArray(), new byte[HardLimits.MaxValueBytes], 2, 2, 1, 0)
         );
 
         Assert.InRange((part with { Parts = [.. Enumerable.Repeat(part, 200)] }).EncodedBytes, 3L << 30, 4L << 30);

@@ -13,7 +13,7 @@ public sealed class ShippedBuildTests
 
     private static IEnumerable<string> Paths =>
         Programs
-            .SelectMany(program => Directory.GetFiles(TestKit.Repository.OutputOf(program), "*.dll"))
+            .SelectMany(program => Directory.GetFiles(Repository.OutputOf(program), "*.dll"))
             .Where(IsOurs)
             .Select(path => Path.GetRelativePath(Repository.Root, path));
 

@@ -78,8 +78,8 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
     public async Task Put_WithTtl_ExpiresAndWatchersAreTold()
     {
         string key = OneNode.Key();
-        (WatchReader watch, _) = await WatchReader.StartAsync(node.Client, $"key={key}");
-        using WatchReader reader = watch;
+        (HttpWatchReader watch, _) = await HttpWatchReader.StartAsync(node.Client, $"key={key}");
+        using HttpWatchReader reader = watch;
 
         await SendAsync(HttpMethod.Put, $"/v1/kv/{key}?ttl=1s", HttpStatusCode.OK);
 

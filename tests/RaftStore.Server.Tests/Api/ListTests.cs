@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json.Nodes;
+using RaftStore.Kv;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
@@ -131,7 +132,7 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
     {
         string prefix = await FillAsync(OneNode.Key(), "1", "2");
         byte[] bytes = Encoding.UTF8.GetBytes(prefix);
-        ulong digest = ListCursor.Digest(Kv.KeyRange.Prefix(bytes), reverse: false, keysOnly: false);
+        ulong digest = ListCursor.Digest(KvRange.Prefix(bytes), reverse: false, keysOnly: false);
         string cursor = new ListCursor(1_000_000_000, digest, bytes).Encode();
 
         await ProblemAssert.IsAsync(

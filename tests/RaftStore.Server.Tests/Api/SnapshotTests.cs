@@ -49,7 +49,7 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
             (snapshot.Facts.Keys, snapshot.Facts.StoredBytes, snapshot.Facts.StateHash)
         );
         Assert.Equal("solo", Assert.Single(snapshot.Metadata.Configuration.Voters).Name);
-        Assert.True(view.TryGet(Encoding.UTF8.GetBytes(key), revision, out KvItem item));
+        Assert.True(view.TryGet(Encoding.UTF8.GetBytes(key), revision, out StoredItem item));
         Assert.Equal(written.GetValueOrDefault(item.ModRevision, "before"), Encoding.UTF8.GetString(item.Value.Span));
         Assert.Equal(
             $"attachment; filename=\"{snapshot.Cluster}-{revision}.snap\"",

@@ -12,8 +12,8 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = OneNode.Key();
         long before = await node.PutAsync(key + "/old", "1");
-        (WatchReader watch, long revision) = await WatchReader.StartAsync(node.Client, $"prefix={key}/");
-        using WatchReader reader = watch;
+        (HttpWatchReader watch, long revision) = await HttpWatchReader.StartAsync(node.Client, $"prefix={key}/");
+        using HttpWatchReader reader = watch;
         Assert.True(revision >= before);
 
         long first = await node.PutAsync(key + "/a", "1");
@@ -41,11 +41,11 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key, "2");
         await node.SendAsync(HttpMethod.Delete, "/v1/kv/" + key);
 
-        (WatchReader watch, long revision) = await WatchReader.StartAsync(
+        (HttpWatchReader watch, long revision) = await HttpWatchReader.StartAsync(
             node.Client,
             $"key={key}&from_revision={first}&prev=true"
         );
-        using WatchReader reader = watch;
+        using HttpWatchReader reader = watch;
         Assert.Equal(first - 1, revision);
         await node.PutAsync(key, "3");
 
@@ -71,8 +71,8 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
     {
         string key = OneNode.Key();
         long from = await node.PutAsync(key, "old") + 3;
-        (WatchReader watch, _) = await WatchReader.StartAsync(node.Client, $"key={key}&from_revision={from}");
-        using WatchReader reader = watch;
+        (HttpWatchReader watch, _) = await HttpWatchReader.StartAsync(node.Client, $"key={key}&from_revision={from}");
+        using HttpWatchReader reader = watch;
 
         long last;
         do
@@ -90,12 +90,12 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         long first = await node.PutAsync(key, "1");
         long second = await node.PutAsync(key, "2");
 
-        (WatchReader watch, long revision) = await WatchReader.StartAsync(
+        (HttpWatchReader watch, long revision) = await HttpWatchReader.StartAsync(
             node.Client,
             $"key={key}&from_revision=1",
             lastEventId: first
         );
-        using WatchReader reader = watch;
+        using HttpWatchReader reader = watch;
 
         Assert.Equal(first, revision);
         Assert.Equal(second, (await reader.ReadChangeAsync()).Id);
@@ -112,11 +112,11 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key, "2");
         await node.SendAsync(HttpMethod.Delete, "/v1/kv/" + key);
 
-        (WatchReader watch, _) = await WatchReader.StartAsync(
+        (HttpWatchReader watch, _) = await HttpWatchReader.StartAsync(
             node.Client,
             $"key={key}&from_revision={first}&keys_only=true&{filter}"
         );
-        using WatchReader reader = watch;
+        using HttpWatchReader reader = watch;
 
         for (int i = 0; i < 2; i++)
         {
@@ -130,8 +130,11 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
     public async Task Watch_OtherKeysChange_ReportsProgress()
     {
         string key = OneNode.Key();
-        (WatchReader watch, long begun) = await WatchReader.StartAsync(node.Client, $"key={key}&progress=100ms");
-        using WatchReader reader = watch;
+        (HttpWatchReader watch, long begun) = await HttpWatchReader.StartAsync(
+            node.Client,
+            $"key={key}&progress=100ms"
+        );
+        using HttpWatchReader reader = watch;
         long other = await node.PutAsync(key + "-other", "1");
 
         long reached = begun;
@@ -150,8 +153,8 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         const int Watchers = 50;
         const int Writes = 200;
         string key = OneNode.Key();
-        (WatchReader Watch, long Revision)[] watches = await Concurrently.RunAsync(Watchers, i =>
-            WatchReader.StartAsync(node.Client, i % 2 == 0 ? $"prefix={key}" : $"start={key}&end={key}~")
+        (HttpWatchReader Watch, long Revision)[] watches = await Concurrently.RunAsync(Watchers, i =>
+            HttpWatchReader.StartAsync(node.Client, i % 2 == 0 ? $"prefix={key}" : $"start={key}&end={key}~")
         );
 
         await Concurrently.RunAsync(Writes, i => node.PutAsync($"{key}/{i % 7}", $"{i}"));
@@ -159,7 +162,7 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         string[][] seen = await Task.WhenAll(
             watches.Select(async watch =>
             {
-                using WatchReader reader = watch.Watch;
+                using HttpWatchReader reader = watch.Watch;
                 List<string> all = [];
                 long last = watch.Revision;
                 while (all.Count < Writes)
@@ -212,8 +215,8 @@ public sealed class WatchCompactionTests
     public async Task Watch_ReaderTooSlow_EndsAndSaysWhereToResume()
     {
         await using TestServer server = await TestServer.StartReadyAsync();
-        (WatchReader watch, _) = await WatchReader.StartAsync(server.Client, "key=k");
-        using WatchReader reader = watch;
+        (HttpWatchReader watch, _) = await HttpWatchReader.StartAsync(server.Client, "key=k");
+        using HttpWatchReader reader = watch;
 
         // More than the sockets and the recent messages hold. Nothing is read meanwhile, and the writes do not wait for
         // it.

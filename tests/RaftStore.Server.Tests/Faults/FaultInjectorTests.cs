@@ -15,7 +15,7 @@ public sealed class FaultInjectorTests
         string old = LeaderOf(cluster, cluster.Names.First());
         string[] others = [.. cluster.Names.Where(name => name != old)];
 
-        Change(cluster, old, new FaultChange(others, others, new PeerFault(Drops: true, DelayMs: 0), null, null));
+        Change(cluster, old, new FaultChange(others, others, new LinkFault(Drops: true, DelayMs: 0), null, null));
 
         Eventually.True(
             () => others.All(name => LeaderOf(cluster, name) is { Length: > 0 } leader && leader != old),
@@ -48,7 +48,7 @@ public sealed class FaultInjectorTests
             new FaultChange(
                 [],
                 [.. cluster.Names.Where(name => name != deaf)],
-                new PeerFault(Drops: true, DelayMs: 0),
+                new LinkFault(Drops: true, DelayMs: 0),
                 null,
                 null
             )
@@ -76,7 +76,7 @@ public sealed class FaultInjectorTests
                 new FaultChange(
                     [.. cluster.Names.Where(other => other != name)],
                     [],
-                    new PeerFault(Drops: false, DelayMs: 20),
+                    new LinkFault(Drops: false, DelayMs: 20),
                     null,
                     null
                 )
@@ -103,7 +103,7 @@ public sealed class FaultInjectorTests
         Change(cluster, old, new FaultChange([], [], default, LogStallMs: 600_000, null));
 
         // Only a pending write shows that the disk hangs.
-        Task<WriteOutcome> held = cluster[old]
+        Task<ProposalOutcome> held = cluster[old]
             .Replica!.WriteAsync(PutCommand.Encode("held"u8, "back"u8), cluster[old].Clock.NowMs + 60_000)
             .AsTask();
         Eventually.True(

@@ -16,7 +16,7 @@ public sealed class FaultsJsonTests
 
         Assert.Equal(["n2"], change.To);
         Assert.Equal(["n3", "n2"], change.From);
-        Assert.Equal((new PeerFault(true, 5), 7, 1.5), (change.Fault, change.LogStallMs, change.TickFactor));
+        Assert.Equal((new LinkFault(true, 5), 7, 1.5), (change.Fault, change.LogStallMs, change.TickFactor));
     }
 
     [Theory]

@@ -75,7 +75,7 @@ public sealed class RequestFuzzTests
     [Trait("Category", "Fuzz")]
     public void Cursors_AnyText_AreReadOrRefused()
     {
-        ulong digest = ListCursor.Digest(KeyRange.From(default), reverse: false, keysOnly: false);
+        ulong digest = ListCursor.Digest(KvRange.From(default), reverse: false, keysOnly: false);
         byte[] sample = Encoding.ASCII.GetBytes(new ListCursor(7, digest, "last"u8.ToArray()).Encode());
         Fuzzer
             .Of(43, [sample], bytes =>

@@ -110,7 +110,7 @@ internal sealed class HostCluster : IAsyncDisposable
     {
         byte[] command = PutCommand.Encode(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
         long deadlineMs = NodeClock.SystemMs + 30_000;
-        WriteOutcome outcome;
+        ProposalOutcome outcome;
         do
         {
             outcome = await _hosts[name].Replica!.WriteAsync(command, NodeClock.SystemMs + 5000);
@@ -129,7 +129,7 @@ internal sealed class HostCluster : IAsyncDisposable
         } while (refusal != RefusalReason.None && NodeClock.SystemMs < deadlineMs);
         Assert.Equal(RefusalReason.None, refusal);
         KvView view = replica.View!;
-        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item)
+        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out StoredItem item)
             ? Encoding.UTF8.GetString(item.Value.Span)
             : null;
     }

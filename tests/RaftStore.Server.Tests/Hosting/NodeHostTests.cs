@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon;
+using RaftStore.Node;
 using RaftStore.Raft;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
@@ -378,7 +379,7 @@ public sealed class NodeHostTests
         await cluster.StopAsync("n1");
 
         Assert.Equal(NodePhase.Stopping, host.Phase);
-        Node.WriteOutcome outcome = await replica.WriteAsync(
+        ProposalOutcome outcome = await replica.WriteAsync(
             Kv.Commands.PutCommand.Encode("k"u8, "v"u8),
             Node.NodeClock.SystemMs + 100
         );

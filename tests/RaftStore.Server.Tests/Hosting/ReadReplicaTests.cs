@@ -31,7 +31,7 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         RaftStoreServer[] replicas = [await StartAsync("r1", new()), await StartAsync("r2", new())];
         await Task.WhenAll(replicas.Select(ReadyAsync));
         using HttpClient second = new() { BaseAddress = replicas[1].ClientUrls[0] };
-        (WatchReader watch, _) = await WatchReader.StartAsync(second, "prefix=k");
+        (HttpWatchReader watch, _) = await HttpWatchReader.StartAsync(second, "prefix=k");
         using (watch)
         {
             Assert.Equal(

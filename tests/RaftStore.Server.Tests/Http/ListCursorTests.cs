@@ -6,7 +6,7 @@ namespace RaftStore.Server.Tests.Http;
 
 public sealed class ListCursorTests
 {
-    private static readonly KeyRange Range = new(new byte[] { 1, 2 }, new byte[] { 9 });
+    private static readonly KvRange Range = new(new byte[] { 1, 2 }, new byte[] { 9 });
 
     [Fact]
     public void Cursor_Encoded_RoundTrips()
@@ -67,15 +67,15 @@ public sealed class ListCursorTests
             ListCursor.Digest(Range, reverse: true, keysOnly: false),
             ListCursor.Digest(Range, reverse: false, keysOnly: true),
             ListCursor.Digest(Range with { End = null }, reverse: false, keysOnly: false),
-            ListCursor.Digest(new KeyRange(new byte[] { 1 }, new byte[] { 2, 9 }), reverse: false, keysOnly: false),
-            ListCursor.Digest(new KeyRange(empty, null), reverse: false, keysOnly: false),
-            ListCursor.Digest(new KeyRange(empty, empty), reverse: false, keysOnly: false),
+            ListCursor.Digest(new KvRange(new byte[] { 1 }, new byte[] { 2, 9 }), reverse: false, keysOnly: false),
+            ListCursor.Digest(new KvRange(empty, null), reverse: false, keysOnly: false),
+            ListCursor.Digest(new KvRange(empty, empty), reverse: false, keysOnly: false),
         ];
 
         Assert.Equal(digests.Length, digests.Distinct().Count());
         Assert.Equal(
             digests[0],
-            ListCursor.Digest(new KeyRange(new byte[] { 1, 2 }, new byte[] { 9 }), reverse: false, keysOnly: false)
+            ListCursor.Digest(new KvRange(new byte[] { 1, 2 }, new byte[] { 9 }), reverse: false, keysOnly: false)
         );
     }
 

@@ -74,7 +74,7 @@ public sealed class TrafficSamplerTests
     [InlineData("a", null, "", true)]
     public void SampledKey_Range_IsCoveredByIt(string start, string? end, string expected, bool isPrefix)
     {
-        KeyRange range = end is null ? KeyRange.From(Bytes(start)) : KeyRange.Between(Bytes(start), Bytes(end));
+        KvRange range = end is null ? KvRange.From(Bytes(start)) : KvRange.Between(Bytes(start), Bytes(end));
 
         Assert.Equal(new SampledKey(expected, isPrefix), SampledKey.Of(range));
         Assert.True(SampledKey.Of(range).ToRange().Contains(range));
@@ -84,15 +84,15 @@ public sealed class TrafficSamplerTests
     public void SampledKey_LongKey_BecomesAPrefix() =>
         Assert.Equal(
             new SampledKey(new string('k', 256), IsPrefix: true),
-            SampledKey.Of(KeyRange.Only(Bytes(new string('k', 60_000))))
+            SampledKey.Of(KvRange.Only(Bytes(new string('k', 60_000))))
         );
 
     private static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
 
     private bool Write(string key)
     {
-        Action<KeyRange, KeyAccess>? observer = _sampler.Sample(Ada);
-        observer?.Invoke(KeyRange.Only(Bytes(key)), KeyAccess.Write);
+        Action<KvRange, KeyAccess>? observer = _sampler.Sample(Ada);
+        observer?.Invoke(KvRange.Only(Bytes(key)), KeyAccess.Write);
         return observer is not null;
     }
 }

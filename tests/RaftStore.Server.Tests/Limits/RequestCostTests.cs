@@ -1,6 +1,7 @@
 using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
@@ -98,7 +99,7 @@ public sealed class RequestCostTests : IAsyncLifetime
         KvOperations nested = new();
         for (int i = 0; i < 40; i++)
         {
-            counts.Read(new Kv.RangeQuery(Kv.KeyRange.From(default)) { CountOnly = true });
+            counts.Read(new Kv.RangeQuery(KvRange.From(default)) { CountOnly = true });
             nested.Transact(new KvTransaction([], counts, new()));
         }
 

@@ -17,17 +17,17 @@ public sealed class LeaderHeaderCacheTests
     {
         // A node that has just joined reads the log from the start, where it first finds the initial members'
         // configuration.
-        NodeStatus early = StatusOf(new Configuration(Members[..2]), leader: 3);
+        ReplicaStatus early = StatusOf(new Configuration(Members[..2]), leader: 3);
         LeaderHeaderCache texts = new(early);
         Assert.True(texts.Matches(early));
         Assert.Null(texts.LeaderName);
 
-        NodeStatus late = StatusOf(new Configuration(Members), leader: 3);
+        ReplicaStatus late = StatusOf(new Configuration(Members), leader: 3);
         Assert.False(texts.Matches(late));
         Assert.Equal(("n3", "7"), (new LeaderHeaderCache(late).LeaderName, new LeaderHeaderCache(late).TermText));
     }
 
-    private static NodeStatus StatusOf(Configuration members, uint leader) =>
+    private static ReplicaStatus StatusOf(Configuration members, uint leader) =>
         new()
         {
             Id = N1,

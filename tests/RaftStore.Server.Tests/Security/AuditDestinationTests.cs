@@ -270,7 +270,7 @@ public sealed class AuditDestinationTests : IDisposable
             "127.0.0.1",
             "PUT /v1/kv",
             About: null,
-            [new(KeyRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)],
+            [new(KvRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)],
             "ok",
             1
         );

@@ -271,7 +271,7 @@ public sealed class AuditLogTests : IDisposable
             "127.0.0.1",
             "PUT /v1/kv",
             About: null,
-            [new(KeyRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)],
+            [new(KvRange.Only(Encoding.UTF8.GetBytes(key)), IsWrite: true)],
             "ok",
             1
         );

@@ -27,7 +27,7 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
         ReadOutcome read = await _store.ReadAsync(Call, default);
 
         Assert.Equal((null, KvStatus.Done), (put.Problem, put.Result.Status));
-        Assert.True(read.View!.TryGet(key, put.Result.Revision, out KvItem item));
+        Assert.True(read.View!.TryGet(key, put.Result.Revision, out StoredItem item));
         Assert.Equal("1"u8.ToArray(), item.Value.ToArray());
         Assert.Equal(
             ProblemType.ConditionFailed,
@@ -46,7 +46,7 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal(ProblemType.InvalidKey, (await _store.WriteAsync(Call, new DeleteCommand(tooLong))).Problem?.Type);
         Assert.Equal(
             ProblemType.InvalidKey,
-            (await _store.WriteAsync(Call, new DeleteRangeCommand(KeyRange.From(tooLong)))).Problem?.Type
+            (await _store.WriteAsync(Call, new DeleteRangeCommand(KvRange.From(tooLong)))).Problem?.Type
         );
     }
 

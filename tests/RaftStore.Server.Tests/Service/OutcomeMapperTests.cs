@@ -21,7 +21,7 @@ public sealed class OutcomeMapperTests
     [InlineData(RefusalReason.TimedOut, "not-proposed", 503)]
     public void Write_NotApplied_SaysSo(RefusalReason reason, string name, int status)
     {
-        Problem problem = OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.NotApplied, reason, default))!;
+        Problem problem = OutcomeMapper.OfWrite(new ProposalOutcome(WriteCertainty.NotApplied, reason, default))!;
 
         Assert.Equal((name, status, "not-applied"), (problem.Type.Name, problem.Type.Status, OutcomeOf(problem)));
     }
@@ -31,7 +31,7 @@ public sealed class OutcomeMapperTests
     {
         foreach (RefusalReason reason in Enum.GetValues<RefusalReason>())
         {
-            Problem problem = OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.Unknown, reason, default))!;
+            Problem problem = OutcomeMapper.OfWrite(new ProposalOutcome(WriteCertainty.Unknown, reason, default))!;
             Assert.Equal(("timeout", 504, "unknown"), (problem.Type.Name, problem.Type.Status, OutcomeOf(problem)));
         }
     }
@@ -44,7 +44,7 @@ public sealed class OutcomeMapperTests
     public void Write_AppliedWithoutEffect_SaysWhy(KvStatus status, string name, int code)
     {
         Problem problem = OutcomeMapper.OfWrite(
-            new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 0, 0, null))
+            new ProposalOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 0, 0, null))
         )!;
 
         Assert.Equal((name, code, "not-applied"), (problem.Type.Name, problem.Type.Status, OutcomeOf(problem)));
@@ -56,7 +56,7 @@ public sealed class OutcomeMapperTests
     public void Write_Done_HasNoProblem(KvStatus status) =>
         Assert.Null(
             OutcomeMapper.OfWrite(
-                new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 1, 0, null))
+                new ProposalOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(status, 1, 1, 0, null))
             )
         );
 

@@ -14,11 +14,11 @@ using RaftStore.Kv;
 using RaftStore.Node.Fairness;
 using RaftStore.Node.Supervision;
 using RaftStore.Server.Tests.Security;
+using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Fairness;
 using RaftStore.Services.Watches;
 using RaftStore.Storage.Files;
 using RaftStore.Testing;
-using WatchReader = RaftStore.Server.Tests.Support.WatchReader;
 
 namespace RaftStore.Server.Tests.Supervision;
 
@@ -156,7 +156,7 @@ public sealed class JobFailureTests : IDisposable
     {
         await using RaftStoreServer server = await StartReadyAsync();
         using EtcdCaller etcd = new(server.ClientUrls[0]);
-        (WatchReader watch, _) = await WatchReader.StartAsync(_http, "key=a&progress=10m");
+        (HttpWatchReader watch, _) = await HttpWatchReader.StartAsync(_http, "key=a&progress=10m");
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> idle = etcd.Open(EtcdMethods.Watch);
         await idle.CreateAsync(new WatchCreateRequest { Key = EtcdCaller.Bytes("other") });
         await idle.NextAsync();
@@ -172,7 +172,7 @@ public sealed class JobFailureTests : IDisposable
         );
         _failing = [];
         await etcd.PutAsync("a", "2");
-        (WatchReader resumed, _) = await WatchReader.StartAsync(_http, "key=a", revision);
+        (HttpWatchReader resumed, _) = await HttpWatchReader.StartAsync(_http, "key=a", revision);
         Assert.Equal(["put:a=2"], (await resumed.ReadChangeAsync()).Changes);
         await etcd.PutAsync("a", "3");
         Assert.Equal(["put:a=3"], (await resumed.ReadChangeAsync()).Changes);

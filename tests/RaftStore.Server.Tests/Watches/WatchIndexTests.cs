@@ -46,12 +46,12 @@ public sealed class WatchIndexTests
 
     private static byte[] KeyFrom(Random random) => random.GetItems<byte>([0, 1, 2, 255], random.Next(4));
 
-    private static KeyRange RangeFrom(Random random) =>
+    private static KvRange RangeFrom(Random random) =>
         random.Next(8) switch
         {
-            0 => KeyRange.From(KeyFrom(random)),
-            < 3 => KeyRange.Between(KeyFrom(random), KeyFrom(random)),
-            < 5 => KeyRange.Prefix(KeyFrom(random)),
-            _ => KeyRange.Only(KeyFrom(random)),
+            0 => KvRange.From(KeyFrom(random)),
+            < 3 => KvRange.Between(KeyFrom(random), KeyFrom(random)),
+            < 5 => KvRange.Prefix(KeyFrom(random)),
+            _ => KvRange.Only(KeyFrom(random)),
         };
 }

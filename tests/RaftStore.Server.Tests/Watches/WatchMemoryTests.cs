@@ -121,7 +121,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     public async Task Backlog_ChangeOfManyRanges_CountsOnceAndIsShared()
     {
         WatchStream[] watches = await Concurrently.RunAsync(50, i =>
-            WatchAsync(new WatchQuery(KeyRange.From(Bytes($"a{i}"))))
+            WatchAsync(new WatchQuery(KvRange.From(Bytes($"a{i}"))))
         );
         WatchStream other = await WatchAsync(Only("0"));
         await _etcd.PutAsync("k", LongValue);
@@ -174,7 +174,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await Eventually.HoldsAsync("the permits are released", () => Budget.Streams.UsedBytes == 0);
     }
 
-    private static WatchQuery Only(string key) => new(KeyRange.Only(Bytes(key)));
+    private static WatchQuery Only(string key) => new(KvRange.Only(Bytes(key)));
 
     private static async Task<WatchResponse> CreateAsync(
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream,
@@ -185,16 +185,16 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         return await stream.NextAsync();
     }
 
-    private static async Task<List<WatchMessage>> PollAsync(WatchStream watch)
+    private static async Task<List<WatchedRevision>> PollAsync(WatchStream watch)
     {
-        List<WatchMessage> messages = [];
-        await new Services.Watches.WatchReader(watch).ReadAsync(messages, TimeSpan.Zero, CancellationToken.None);
+        List<WatchedRevision> messages = [];
+        await new WatchReader(watch).ReadAsync(messages, TimeSpan.Zero, CancellationToken.None);
         return messages;
     }
 
-    private static async Task<List<WatchMessage>> ReadAsync(WatchStream watch)
+    private static async Task<List<WatchedRevision>> ReadAsync(WatchStream watch)
     {
-        List<WatchMessage> messages = [];
+        List<WatchedRevision> messages = [];
         await Eventually.HoldsAsync("the watch has messages", async () =>
             (messages = await PollAsync(watch)).Count > 0
         );

@@ -21,7 +21,7 @@ public sealed class WatchStreamTests
         using EtcdCaller writer = new(server.BaseAddress);
         using WatchStream idle = await WatchAsync(server, "k");
         using WatchStream other = await WatchAsync(server, "last");
-        await new Services.Watches.WatchReader(idle).ReadAsync([], TimeSpan.Zero, CancellationToken.None);
+        await new WatchReader(idle).ReadAsync([], TimeSpan.Zero, CancellationToken.None);
         long revision = 0;
         for (int i = 0; i < 5; i++)
         {
@@ -59,7 +59,7 @@ public sealed class WatchStreamTests
 
         async Task<WeakReference> ReadBothAsync()
         {
-            WatchMessage read = Assert.Single(await ReadAsync(first, 1));
+            WatchedRevision read = Assert.Single(await ReadAsync(first, 1));
             Assert.Same(read, Assert.Single(await ReadAsync(second, 1)));
             return new WeakReference(read);
         }
@@ -126,13 +126,13 @@ public sealed class WatchStreamTests
         Assert.Equal((1, false), (Assert.Single(await ReadAsync(greedy[0], 1)).Changes.Count, greedy[0].ReadsHistory));
         Array.ForEach(greedy, watch => watch.Dispose());
 
-        static KeyRange UpTo(string end) => KeyRange.Between(EtcdCaller.Bytes("k"), EtcdCaller.Bytes(end));
+        static KvRange UpTo(string end) => KvRange.Between(EtcdCaller.Bytes("k"), EtcdCaller.Bytes(end));
     }
 
     private static Task<WatchStream> WatchAsync(TestServer server, string key) =>
-        WatchAsync(server, KeyRange.Only(EtcdCaller.Bytes(key)), from: null);
+        WatchAsync(server, KvRange.Only(EtcdCaller.Bytes(key)), from: null);
 
-    private static async Task<WatchStream> WatchAsync(TestServer server, KeyRange keys, IPAddress? from) =>
+    private static async Task<WatchStream> WatchAsync(TestServer server, KvRange keys, IPAddress? from) =>
         (
             await server
                 .Service<WatchService>()
@@ -143,17 +143,13 @@ public sealed class WatchStreamTests
                 )
         ).Stream!;
 
-    private static async Task<List<WatchMessage>> ReadAsync(WatchStream watch, int count)
+    private static async Task<List<WatchedRevision>> ReadAsync(WatchStream watch, int count)
     {
-        List<WatchMessage> all = [];
+        List<WatchedRevision> all = [];
         while (all.Count < count)
         {
-            List<WatchMessage> next = [];
-            await new Services.Watches.WatchReader(watch).ReadAsync(
-                next,
-                TimeSpan.FromMinutes(1),
-                CancellationToken.None
-            );
+            List<WatchedRevision> next = [];
+            await new WatchReader(watch).ReadAsync(next, TimeSpan.FromMinutes(1), CancellationToken.None);
             Assert.True(next.Count > 0, $"the watch is silent, or has ended and would resume at {watch.ResumeAt}");
             all.AddRange(next);
         }

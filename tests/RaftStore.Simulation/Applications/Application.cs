@@ -5,7 +5,6 @@ using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tenants;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using WriteOutcome = RaftStore.Client.WriteOutcome;
 
 namespace RaftStore.Simulation.Applications;
 

@@ -62,7 +62,7 @@ internal sealed class CommittedKeys
             .Select(change => VersionOf(change.Item))
             .Where(version => version.Key.StartsWith(prefix));
 
-    private static KeyVersion VersionOf(KvItem item) =>
+    private static KeyVersion VersionOf(StoredItem item) =>
         new(
             Encoding.UTF8.GetString(item.Key.Span),
             item.Version == 0 ? null : Encoding.UTF8.GetString(item.Value.Span),

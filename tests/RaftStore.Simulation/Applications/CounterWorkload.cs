@@ -1,6 +1,5 @@
 using RaftStore.Client;
 using RaftStore.Simulation.Tracing;
-using WriteOutcome = RaftStore.Client.WriteOutcome;
 
 namespace RaftStore.Simulation.Applications;
 

@@ -22,7 +22,7 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
     private static readonly RangeRequest AllKeys = new()
     {
         Key = Bytes(Prefix),
-        RangeEnd = KeyRange.Prefix(Bytes(Prefix)).End!.Value,
+        RangeEnd = KvRange.Prefix(Bytes(Prefix)).End!.Value,
     };
 
     private readonly int _faultsPerMille = app.DrawFaultsPerMille();

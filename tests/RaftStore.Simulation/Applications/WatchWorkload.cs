@@ -1,6 +1,5 @@
 using RaftStore.Client;
 using RaftStore.Simulation.Tracing;
-using KeyRange = RaftStore.Client.KeyRange;
 
 namespace RaftStore.Simulation.Applications;
 

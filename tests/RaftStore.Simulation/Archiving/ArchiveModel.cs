@@ -10,7 +10,7 @@ namespace RaftStore.Simulation.Archiving;
 /// <summary>All that a restore must bring back, as text.</summary>
 internal sealed record StoreContent(long Revision, string Keys, string Users)
 {
-    public StoreContent(long revision, IEnumerable<KvItem> keys, IEnumerable<(string Name, string Secret)> users)
+    public StoreContent(long revision, IEnumerable<StoredItem> keys, IEnumerable<(string Name, string Secret)> users)
         : this(
             revision,
             string.Join(' ', keys.Select(Describe)),
@@ -22,12 +22,12 @@ internal sealed record StoreContent(long Revision, string Keys, string Users)
         using KvReader reader = view.OpenReader();
         return new(
             view.Revision,
-            reader.Read(new RangeQuery(KeyRange.From(default))).Items(),
+            reader.Read(new RangeQuery(KvRange.From(default))).Items(),
             view.Table<AuthView>().Accounts.Select(account => (account.Name, account.Secret))
         );
     }
 
-    private static string Describe(KvItem item) =>
+    private static string Describe(StoredItem item) =>
         $"{Encoding.ASCII.GetString(item.Key.Span)}={Crc32C.Compute(item.Value.Span):x8}/{item.CreateRevision}/{item.ModRevision}/{item.Version}/{item.Lease}";
 }
 

@@ -79,7 +79,7 @@ internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, 
         using KvReader reader = loaded.OpenReader();
         foreach (string key in Workload.AllKeys)
         {
-            bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), loaded.Revision, out KvItem item);
+            bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), loaded.Revision, out StoredItem item);
             workload.History.ReadCompleted(
                 key,
                 found ? Encoding.ASCII.GetString(item.Value.Span) : null,

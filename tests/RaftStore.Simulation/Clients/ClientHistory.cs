@@ -40,7 +40,7 @@ internal sealed class ClientHistory(SimulatedWorld world)
     /// <param name="newest">
     /// The store's latest revision when the read completed; -1 if the read was allowed to return stale data.
     /// </param>
-    public void Read(int client, long sentAt, string key, KvItem? item, long atRevision, long newest) =>
+    public void Read(int client, long sentAt, string key, StoredItem? item, long atRevision, long newest) =>
         _operations.Add(
             new Operation
             {

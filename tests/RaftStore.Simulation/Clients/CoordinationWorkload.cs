@@ -143,7 +143,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         ifAbsent.Put(new PutCommand(key, "1"u8, lease: LeaseBinding.WithTtl(_random.Between(1000, 3000))));
         KvOperations ifPresent = new();
         ifPresent.Read(
-            new RangeQuery(KeyRange.From(default))
+            new RangeQuery(KvRange.From(default))
             {
                 Order = RangeSortOrder.ModRevision,
                 IsDescending = true,

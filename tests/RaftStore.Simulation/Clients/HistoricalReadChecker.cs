@@ -18,7 +18,7 @@ internal sealed class HistoricalReadChecker
     public void Read(KvView view, string key, long revision)
     {
         using KvReader reader = view.OpenReader();
-        bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), revision, out KvItem item);
+        bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), revision, out StoredItem item);
         (long, string?) now = found ? (item.ModRevision, Encoding.ASCII.GetString(item.Value.Span)) : (0, null);
         if (CorruptKeyVersion.IsCorrupt(now.Item2))
         {

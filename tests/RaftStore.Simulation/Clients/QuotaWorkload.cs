@@ -55,7 +55,7 @@ internal sealed class QuotaWorkload(ulong seed)
                     operations.Transact(DrawTransaction(mayNest: false));
                     break;
                 case 1:
-                    operations.Delete(new DeleteRangeCommand(KeyRange.Prefix(DrawPrefix())));
+                    operations.Delete(new DeleteRangeCommand(KvRange.Prefix(DrawPrefix())));
                     break;
                 case 2 or 3:
                     operations.Delete(new DeleteCommand(DrawKey()));

@@ -14,7 +14,7 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
     private readonly RequestFlowId _flow = new RequestFlowId(account, Connection: number);
     private SimulatedMachine? _machine;
     private SimulatedRequest? _request;
-    private ValueTask<WriteOutcome> _write;
+    private ValueTask<ProposalOutcome> _write;
     private ValueTask<RefusalReason> _read;
     private ConcurrencyPermit _permit;
     private bool _isQueued;
@@ -118,7 +118,7 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         _isQuarantined = _machine!.Replica!.Status.Divergence is not null;
         if (permit is null)
         {
-            _write = new(new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.Overloaded, default));
+            _write = new(new ProposalOutcome(WriteCertainty.NotApplied, RefusalReason.Overloaded, default));
             _read = new(RefusalReason.Overloaded);
         }
         else if (_request!.Command is not null)
@@ -173,7 +173,7 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         }
 
         using KvReader reader = view.OpenReader();
-        bool found = reader.TryGet(Encoding.ASCII.GetBytes(request.Key!), revision, out KvItem item);
+        bool found = reader.TryGet(Encoding.ASCII.GetBytes(request.Key!), revision, out StoredItem item);
         NoteRead(request.Key!, found ? item : null, revision);
         if (!IsExcused(found ? item : null))
         {
@@ -194,7 +194,7 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         return true;
     }
 
-    private bool TakeWrite(SimulatedRequest request, WriteOutcome outcome)
+    private bool TakeWrite(SimulatedRequest request, ProposalOutcome outcome)
     {
         world.Trace.Note(((long)number << 8) + ((long)outcome.Certainty << 4) + (long)outcome.Reason);
         switch (outcome.Certainty)
@@ -280,7 +280,7 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         }
     }
 
-    private void NoteRead(string key, KvItem? item, long revision)
+    private void NoteRead(string key, StoredItem? item, long revision)
     {
         if (!IsExcused(item))
         {
@@ -288,9 +288,10 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
         }
     }
 
-    private bool IsExcused(KvItem? item) => workload.Invariants.Corruption.IsExpected(_machine!, ValueOf(item));
+    private bool IsExcused(StoredItem? item) => workload.Invariants.Corruption.IsExpected(_machine!, ValueOf(item));
 
-    private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
+    private static string? ValueOf(StoredItem? item) =>
+        item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
     private void CheckMayRespond(SimulatedRequest request) =>
         SimAssert.That(

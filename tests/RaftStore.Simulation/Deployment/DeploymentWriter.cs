@@ -22,7 +22,7 @@ internal sealed class DeploymentWriter(DeployedCluster cluster)
             int earlierCount = cluster.Rules.AcknowledgedCount;
             process.Start(async () =>
             {
-                WriteOutcome outcome = await replica.WriteAsync(
+                ProposalOutcome outcome = await replica.WriteAsync(
                     PutCommand.Encode(key, key),
                     process.Clock.NowMs + TimeoutMs
                 );

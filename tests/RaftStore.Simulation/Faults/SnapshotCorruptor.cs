@@ -2,13 +2,13 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Snapshots;
-using SnapshotFormat = RaftStore.Kv.Snapshots.SnapshotFormat;
 
 namespace RaftStore.Simulation.Faults;
 
@@ -82,9 +82,9 @@ internal static class SnapshotCorruptor
         }
 
         // The header ends with the state's hash.
-        StateSummary header = SnapshotFormat.ReadHeader(content, out _, out _) with { VersionSum = totals.HashSum };
+        StateSummary header = KvSnapshotFormat.ReadHeader(content, out _, out _) with { VersionSum = totals.HashSum };
         BinaryPrimitives.WriteUInt128LittleEndian(
-            content.AsSpan(SnapshotFormat.HeaderBytes - Unsafe.SizeOf<UInt128>()),
+            content.AsSpan(KvSnapshotFormat.HeaderBytes - Unsafe.SizeOf<UInt128>()),
             header.Hash()
         );
         return new CorruptKeyVersion(chosen.KeyText, chosen.Stamp.ModRevision);
@@ -97,19 +97,19 @@ internal static class SnapshotCorruptor
         {
             int keyBytes = BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset));
             int versions = BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset + sizeof(int)));
-            ReadOnlyMemory<byte> key = content.AsMemory(offset + SnapshotFormat.KeyHeaderBytes, keyBytes);
-            offset += SnapshotFormat.KeyHeaderBytes + keyBytes;
+            ReadOnlyMemory<byte> key = content.AsMemory(offset + KvSnapshotFormat.KeyHeaderBytes, keyBytes);
+            offset += KvSnapshotFormat.KeyHeaderBytes + keyBytes;
             for (int i = 0; i < versions; i++)
             {
-                VersionMetadata stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
+                VersionMetadata stamp = KvSnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
                 yield return new SnapshotValueLocation(
                     key,
                     stamp,
-                    offset + SnapshotFormat.HeaderBytesOf(stamp),
+                    offset + KvSnapshotFormat.HeaderBytesOf(stamp),
                     valueBytes,
-                    SnapshotFormat.IsCompressed(content.AsSpan(offset))
+                    KvSnapshotFormat.IsCompressed(content.AsSpan(offset))
                 );
-                offset += SnapshotFormat.HeaderBytesOf(stamp) + valueBytes;
+                offset += KvSnapshotFormat.HeaderBytesOf(stamp) + valueBytes;
             }
         }
     }
@@ -117,12 +117,12 @@ internal static class SnapshotCorruptor
     // In a snapshot, the keys come after the tables. Only the lengths of the tables are needed to find the keys.
     private static int KeysOffset(byte[] content)
     {
-        _ = SnapshotFormat.ReadHeader(content, out int tables, out _);
-        int offset = SnapshotFormat.HeaderBytes;
+        _ = KvSnapshotFormat.ReadHeader(content, out int tables, out _);
+        int offset = KvSnapshotFormat.HeaderBytes;
         for (; tables > 0; tables--)
         {
-            _ = SnapshotFormat.ReadTableHeader(content.AsSpan(offset), out long records);
-            offset += SnapshotFormat.TableHeaderBytes;
+            _ = KvSnapshotFormat.ReadTableHeader(content.AsSpan(offset), out long records);
+            offset += KvSnapshotFormat.TableHeaderBytes;
             for (; records > 0; records--)
             {
                 offset += TableView.RecordHeaderBytes + BinaryPrimitives.ReadInt32LittleEndian(content.AsSpan(offset));

@@ -12,7 +12,7 @@ namespace RaftStore.Simulation.Invariants;
 /// </summary>
 internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants invariants)
 {
-    private static readonly WatchQuery Everything = new(KeyRange.From(default)) { WantsPrevious = true };
+    private static readonly WatchQuery Everything = new(KvRange.From(default)) { WantsPrevious = true };
     private static readonly string[] Prefixes = ["", "key", "key3", "own"];
 
     private readonly RandomStream _random = new(world.Seed, "history");
@@ -34,7 +34,7 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
         {
             _stores[machine] = replica.Store;
             int filter = _random.Below(4);
-            KeyRange keys = KeyRange.Prefix(Encoding.ASCII.GetBytes(Prefixes[_random.Below(Prefixes.Length)]));
+            KvRange keys = KvRange.Prefix(Encoding.ASCII.GetBytes(Prefixes[_random.Below(Prefixes.Length)]));
             ComparePiece(
                 machine,
                 view,
@@ -92,7 +92,7 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
             return after;
         }
 
-        List<WatchMessage> messages = [];
+        List<WatchedRevision> messages = [];
         using KvReader reader = view.OpenReader();
         (long upTo, long neededBytes) = WatchHistory.Read(reader, query, after, messages, _random.Between(1, 8000));
         upTo = neededBytes > 0 ? WatchHistory.Read(reader, query, upTo, messages, neededBytes).Revision : upTo;
@@ -114,7 +114,7 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
                 );
             if (expected.Count > 0)
             {
-                WatchMessage got = next < messages.Count ? messages[next++] : new WatchMessage(revision);
+                WatchedRevision got = next < messages.Count ? messages[next++] : new WatchedRevision(revision);
                 SimAssert.That(
                     got.Revision == revision && AreSame(view, query, got, expected),
                     $"the history of {machine.Id} has [{Describe(got.Changes)}], but the model has [{Describe(expected)}]"
@@ -130,7 +130,7 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
         return upTo;
     }
 
-    private bool AreSame(KvView view, WatchQuery query, WatchMessage got, List<WatchedChange> expected)
+    private bool AreSame(KvView view, WatchQuery query, WatchedRevision got, List<WatchedChange> expected)
     {
         bool areSame = got.Changes.Count == expected.Count;
         for (int i = 0; areSame && i < expected.Count; i++)
@@ -154,7 +154,7 @@ internal sealed class HistoryInvariants(SimulatedWorld world, ClusterInvariants 
         return areSame;
     }
 
-    private bool IsSame(KvView view, KvItem got, KvItem expected) =>
+    private bool IsSame(KvView view, StoredItem got, StoredItem expected) =>
         got with { Key = expected.Key, Value = expected.Value } == expected
         && got.Key.Span.SequenceEqual(expected.Key.Span)
         && (

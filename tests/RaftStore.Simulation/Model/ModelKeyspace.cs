@@ -5,7 +5,7 @@ namespace RaftStore.Simulation.Model;
 /// <summary>The keys of <see cref="ModelStore"/>, and every change ever made to them.</summary>
 internal sealed class ModelKeyspace
 {
-    private readonly SortedDictionary<string, KvItem> _live = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, StoredItem> _live = new(StringComparer.Ordinal);
 
     // Indexed by revision. An empty store is at revision 1.
     private readonly List<(long TimeMs, List<WatchedChange> Changes)> _revisions = [(0, []), (0, [])];
@@ -17,22 +17,22 @@ internal sealed class ModelKeyspace
     public long NowMs { get; private set; }
 
     /// <summary>The items that currently exist, ordered by key.</summary>
-    public IReadOnlyCollection<KvItem> Live => _live.Values;
+    public IReadOnlyCollection<StoredItem> Live => _live.Values;
 
     /// <summary>The cluster time of a revision, and its changes in the order in which watches report them.</summary>
     public (long TimeMs, List<WatchedChange> Changes) this[long revision] => _revisions[(int)revision];
 
     public void BeginEntry(long timeMs) => (NowMs, _hasRevision) = (timeMs, false);
 
-    public KvItem? Find(ReadOnlySpan<byte> key) =>
-        _live.TryGetValue(Encoding.ASCII.GetString(key), out KvItem item) ? item : null;
+    public StoredItem? Find(ReadOnlySpan<byte> key) =>
+        _live.TryGetValue(Encoding.ASCII.GetString(key), out StoredItem item) ? item : null;
 
     /// <returns>The key's new version.</returns>
     public long Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease)
     {
-        KvItem? was = Find(key);
+        StoredItem? was = Find(key);
         long revision = TakeRevision();
-        KvItem item = new(
+        StoredItem item = new(
             key.ToArray(),
             value.ToArray(),
             was?.CreateRevision ?? revision,
@@ -46,10 +46,10 @@ internal sealed class ModelKeyspace
     }
 
     /// <param name="expiredLease">The lease whose expiry deletes the key; 0 if a client deletes the key.</param>
-    public void Delete(KvItem item, long expiredLease)
+    public void Delete(StoredItem item, long expiredLease)
     {
         _live.Remove(Encoding.ASCII.GetString(item.Key.Span));
-        Record(new KvItem(item.Key, default, 0, TakeRevision(), 0, expiredLease), item);
+        Record(new StoredItem(item.Key, default, 0, TakeRevision(), 0, expiredLease), item);
     }
 
     /// <summary>
@@ -66,7 +66,7 @@ internal sealed class ModelKeyspace
         return Revision;
     }
 
-    private void Record(KvItem item, KvItem? was)
+    private void Record(StoredItem item, StoredItem? was)
     {
         // One revision may change a key several times. As in etcd, the previous item of each change is the item from
         // before the whole revision.

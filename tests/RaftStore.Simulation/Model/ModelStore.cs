@@ -75,7 +75,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     private static byte[] ClaimKeyOf(long lease) => Encoding.ASCII.GetBytes($"{LockName}/{lease:x}");
 
-    private static bool IsClaim(KvItem item) => item.Lease != 0 && item.Key.Span.SequenceEqual(ClaimKeyOf(item.Lease));
+    private static bool IsClaim(StoredItem item) =>
+        item.Lease != 0 && item.Key.Span.SequenceEqual(ClaimKeyOf(item.Lease));
 
     /// <summary>
     /// Executes a command. A single put is checked against the quotas here; a transaction checks all its puts at once.
@@ -102,7 +103,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
             RangeQueryCodec.Kind => Result(),
             _ when CommandLayout.TryRead(command, out PutCommand put) => Put(put),
             _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(
-                KeyRange.Only(delete.Key.ToArray())
+                KvRange.Only(delete.Key.ToArray())
             ),
             _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),
             _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Grant(grant),
@@ -142,7 +143,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
             return Result(refusal);
         }
 
-        KvItem was = Keys.Find(put.Key).GetValueOrDefault();
+        StoredItem was = Keys.Find(put.Key).GetValueOrDefault();
         long lease =
             put.Lease.IsNew ? Grant(put.Lease.Number, isSingleKey: true)
             : put.Lease.Kind == LeaseBindingKind.Kept ? was.Lease
@@ -155,9 +156,9 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Result(version: Keys.Put(put.Key, put.KeepsValue ? was.Value.Span : put.Value, lease));
     }
 
-    private ModelResult Delete(KeyRange range)
+    private ModelResult Delete(KvRange range)
     {
-        foreach (KvItem item in Keys.Live.Where(item => range.Contains(item.Key.Span)).ToList())
+        foreach (StoredItem item in Keys.Live.Where(item => range.Contains(item.Key.Span)).ToList())
         {
             Keys.Delete(item, expiredLease: 0);
             DropOwnLease(item);
@@ -166,7 +167,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Result();
     }
 
-    private void DropOwnLease(KvItem item)
+    private void DropOwnLease(StoredItem item)
     {
         if (Leases.GetValueOrDefault(item.Lease) is { IsSingleKey: true })
         {

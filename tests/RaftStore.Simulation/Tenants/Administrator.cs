@@ -157,7 +157,7 @@ internal sealed class Administrator(ClientContext context)
 
     private Task PutRoleAsync(string name, params string[] prefixes)
     {
-        IEnumerable<KeyRange> ranges = prefixes.Select(prefix => KeyRange.Prefix(Encoding.ASCII.GetBytes(prefix)));
+        IEnumerable<KvRange> ranges = prefixes.Select(prefix => KvRange.Prefix(Encoding.ASCII.GetBytes(prefix)));
         AuthRole role = new(
             name,
             [.. ranges.Select(keys => new KeyPermission(keys, KeyAccess.Read | KeyAccess.Write))],

@@ -84,7 +84,7 @@ internal static class HistoryRequests
         );
     }
 
-    private static KeyRange RangeOf(string prefix) => KeyRange.Prefix(Encoding.ASCII.GetBytes(prefix));
+    private static KvRange RangeOf(string prefix) => KvRange.Prefix(Encoding.ASCII.GetBytes(prefix));
 
     private static Task<(T? Value, Problem? Problem)> ScanAsync<T>(
         this ServiceClient client,

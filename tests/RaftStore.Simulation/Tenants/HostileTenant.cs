@@ -40,7 +40,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
 
     public string Prefix => Prefixes[0];
 
-    private KeyRange Keys => KeyRange.Prefix(Bytes(Prefix));
+    private KvRange Keys => KvRange.Prefix(Bytes(Prefix));
 
     private bool MayGoOn => !context.IsEnding && _requestsLeft > 0;
 

@@ -30,7 +30,7 @@ internal sealed class KeyClient(ClientContext context, ServiceClient client, Cli
     private async Task<Problem?> ReadAsync(string key)
     {
         (long sentMs, long sentAt) = (context.NowMs, history.Now());
-        ((KvItem? item, long revision), Problem? problem) = await client.GetAsync(key);
+        ((StoredItem? item, long revision), Problem? problem) = await client.GetAsync(key);
         if (context.Expect("a get", problem, sentMs))
         {
             history.Read(number, sentAt, key, item, atRevision: -1, revision);

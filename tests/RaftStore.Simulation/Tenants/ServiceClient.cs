@@ -104,9 +104,9 @@ internal sealed class ServiceClient(ClientContext context, string user, int addr
     }
 
     /// <summary>A linearizable read of one key.</summary>
-    public async Task<((KvItem? Item, long Revision) Value, Problem? Problem)> GetAsync(string key)
+    public async Task<((StoredItem? Item, long Revision) Value, Problem? Problem)> GetAsync(string key)
     {
-        ((KvItem?, long) value, Problem? problem) = await CallAsync<(KvItem?, long)>(
+        ((StoredItem?, long) value, Problem? problem) = await CallAsync<(StoredItem?, long)>(
             async (host, call) =>
             {
                 using ReadOutcome read = await host.Store.ReadAsync(
@@ -117,7 +117,7 @@ internal sealed class ServiceClient(ClientContext context, string user, int addr
                     ? (default, read.Problem)
                     : (
                         (
-                            reader.TryGet(Encoding.ASCII.GetBytes(key), reader.View.Revision, out KvItem item)
+                            reader.TryGet(Encoding.ASCII.GetBytes(key), reader.View.Revision, out StoredItem item)
                                 ? item
                                 : null,
                             reader.View.Revision

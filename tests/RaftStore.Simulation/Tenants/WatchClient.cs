@@ -61,7 +61,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
             changes.Take(10).Select(change => $"{Encoding.ASCII.GetString(change.Key.Span)}@{change.Revision}")
         );
 
-    private static bool IsSame(KeyValue? got, KvItem? expected) =>
+    private static bool IsSame(KeyValue? got, StoredItem? expected) =>
         got is null || expected is not { } item
             ? got is null && expected is null
             : got.Key.Span.SequenceEqual(item.Key.Span)
@@ -70,7 +70,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
 
     private WatchCreateRequest DrawRequest(string prefix, long id)
     {
-        KeyRange keys = KeyRange.Prefix(Encoding.ASCII.GetBytes(prefix));
+        KvRange keys = KvRange.Prefix(Encoding.ASCII.GetBytes(prefix));
         List<FilterType>? filters = _random.OneIn(4) ? [(FilterType)_random.Below(2)] : null;
         (bool wantsPrevious, bool wantsProgress) = (_random.OneIn(2), _random.OneIn(2));
         return new()
@@ -194,7 +194,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     /// <summary>Checks that the events are all of the watch's changes up to a revision.</summary>
     private void Advance(Watch watch, long upTo, List<Event> events, SimulatedHost host)
     {
-        KeyRange keys = KeyRange.Between(watch.Request.Key, watch.Request.RangeEnd);
+        KvRange keys = KvRange.Between(watch.Request.Key, watch.Request.RangeEnd);
         WatchedChange[] expected =
         [
             .. context

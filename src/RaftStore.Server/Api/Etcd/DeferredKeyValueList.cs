@@ -80,7 +80,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// <summary>Enumerates the items, copying each one out of the store.</summary>
     public async IAsyncEnumerable<KeyValue> ItemsAsync(HttpContext context)
     {
-        await foreach (KvItem item in _cursor.ItemsAsync(context.NextTimeSlice))
+        await foreach (StoredItem item in _cursor.ItemsAsync(context.NextTimeSlice))
         {
             yield return item.ToMessage();
         }

@@ -207,7 +207,7 @@ internal sealed class EtcdAuthService(
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
     {
         Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");
-        KeyRange keys =
+        KvRange keys =
             !asked.Key.IsEmpty && EtcdMessages.ToRange(asked.Key, asked.RangeEnd) is { IsEmpty: false } range
                 ? range
                 : throw EtcdErrors.InvalidAuthManagement();

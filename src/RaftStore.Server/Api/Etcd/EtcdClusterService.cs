@@ -1,8 +1,6 @@
 using RaftStore.Etcd;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Members;
-using EtcdMember = RaftStore.Etcd.Member;
-using Member = RaftStore.Raft.Membership.Member;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -90,7 +90,7 @@ internal sealed class EtcdElectionService(
 
             IAsyncEnumerable<KeyValue> versions = ChangesAsync(
                 call,
-                new WatchQuery(KeyRange.Only(leader.Key)),
+                new WatchQuery(KvRange.Only(leader.Key)),
                 revision
             );
             await foreach (
@@ -155,7 +155,7 @@ internal sealed class EtcdElectionService(
         IDisposable? permit = await ReserveAsync(call, valueBytes);
         try
         {
-            read.Reader.TryGet(holder.Key.Span, view.Revision, out KvItem item);
+            read.Reader.TryGet(holder.Key.Span, view.Revision, out StoredItem item);
             return (response with { Kv = item.ToMessage() }, permit);
         }
         catch
@@ -228,7 +228,7 @@ internal sealed class EtcdElectionService(
         using WatchStream changes = stream;
         changes.Owner.MemoryOwner = call.MemoryOwner;
         WatchReader reader = new(changes);
-        List<WatchMessage> messages = [];
+        List<WatchedRevision> messages = [];
         while (changes.ResumeAt == 0)
         {
             if (changes.IsStalled)

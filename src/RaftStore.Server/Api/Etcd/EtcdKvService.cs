@@ -32,7 +32,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
                     request.Key.Span,
                     header.Revision,
                     MessageMemoryLimiter.FreeBytes,
-                    out KvItem item,
+                    out StoredItem item,
                     out int valueBytes,
                     out _
                 );
@@ -90,7 +90,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         ApiRequest.Of(call.Http!).ListedRange = query.Range;
         List<KeyValue> chunk = [];
         long bytes = 0;
-        await foreach (KvItem item in cursor.ItemsAsync(call.NextTimeSlice))
+        await foreach (StoredItem item in cursor.ItemsAsync(call.NextTimeSlice))
         {
             if (bytes >= ResponseMemoryLimiter.ChunkBytes)
             {
@@ -140,7 +140,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     /// <summary>Deletes a range.</summary>
     public async Task<DeleteRangeResponse> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
     {
-        KeyRange range = EtcdMessages.ToRange(request.Key, request.RangeEnd);
+        KvRange range = EtcdMessages.ToRange(request.Key, request.RangeEnd);
         ChangeOutcome outcome;
         if (request.RangeEnd.IsEmpty)
         {

@@ -56,7 +56,7 @@ internal sealed class EtcdMaintenanceService(
     /// <summary>Reports the node's status.</summary>
     public Task<StatusResponse> StatusAsync(EtcdCall call, EmptyRequest request)
     {
-        NodeStatus status = node.Status;
+        ReplicaStatus status = node.Status;
         long size = PublicSize();
         return Task.FromResult(
             new StatusResponse
@@ -153,7 +153,7 @@ internal sealed class EtcdMaintenanceService(
         KvView view = read.View!;
         XxHash32 hash = new();
         byte[] numbers = new byte[2 * sizeof(long)];
-        await read.Reader!.Read(new RangeQuery(KeyRange.From(default)) { Revision = revision ?? 0 })
+        await read.Reader!.Read(new RangeQuery(KvRange.From(default)) { Revision = revision ?? 0 })
             .VisitAsync(call.NextTimeSlice, (in KvItemSpan item) =>
             {
                 BinaryPrimitives.WriteInt64LittleEndian(numbers, item.ModRevision);
@@ -174,7 +174,7 @@ internal sealed class EtcdMaintenanceService(
     /// <summary>Transfers leadership to another member. Only the leader accepts this request.</summary>
     public async Task<HeaderResponse> MoveLeaderAsync(EtcdCall call, MoveLeaderRequest request)
     {
-        NodeStatus status = node.Status;
+        ReplicaStatus status = node.Status;
         if (status.Leader != node.Id)
         {
             throw EtcdErrors.NotLeader();

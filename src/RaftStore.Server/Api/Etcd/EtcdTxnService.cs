@@ -78,7 +78,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
 
     private static KvCompare ToCompare(Compare compare)
     {
-        KeyRange range = EtcdMessages.ToRange(compare.Key, compare.RangeEnd);
+        KvRange range = EtcdMessages.ToRange(compare.Key, compare.RangeEnd);
         (KvCompareTarget target, long number) = compare.Target switch
         {
             CompareTarget.Version => (KvCompareTarget.Version, compare.Version),
@@ -121,7 +121,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
             }
             else if (request.RequestDeleteRange is { } delete)
             {
-                KeyRange range = EtcdMessages.ToRange(delete.Key, delete.RangeEnd);
+                KvRange range = EtcdMessages.ToRange(delete.Key, delete.RangeEnd);
                 if (delete.RangeEnd.IsEmpty)
                 {
                     operations.Delete(new DeleteCommand(delete.Key.Span, wantsPrevious: delete.PrevKv));

@@ -105,13 +105,11 @@ internal static class EtcdTxnValidator
     /// put.
     /// </summary>
     /// <returns>The keys that the branch may put, and the ranges that it may delete.</returns>
-    private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(
-        List<RequestOp>? branch
-    )
+    private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KvRange> Deletes) CheckConflicts(List<RequestOp>? branch)
     {
         branch ??= [];
         SortedSet<ReadOnlyMemory<byte>> puts = new(KeyOrder.Instance);
-        List<KeyRange> deletes = [];
+        List<KvRange> deletes = [];
         AddPuts(
             branch.Where(operation => operation.RequestPut is not null).Select(operation => operation.RequestPut!.Key)
         );
@@ -128,7 +126,7 @@ internal static class EtcdTxnValidator
                 .Select(operation => operation.RequestDeleteRange)
                 .OfType<DeleteRangeRequest>()
                 .Select(delete =>
-                    delete.RangeEnd.IsEmpty ? KeyRange.Only(delete.Key) : KeyRange.Between(delete.Key, delete.RangeEnd)
+                    delete.RangeEnd.IsEmpty ? KvRange.Only(delete.Key) : KvRange.Between(delete.Key, delete.RangeEnd)
                 )
         );
         return (puts, deletes);
@@ -141,7 +139,7 @@ internal static class EtcdTxnValidator
             }
         }
 
-        void AddDeletes(IEnumerable<KeyRange> ranges) =>
+        void AddDeletes(IEnumerable<KvRange> ranges) =>
             deletes.AddRange(
                 ranges.Select(range =>
                     KeyOrder.Instance.Compare(range.Start, puts.Max) <= 0

@@ -11,7 +11,6 @@ using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
 using RaftStore.Services.Memory;
 using RaftStore.Storage.Encryption;
-using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -45,7 +44,7 @@ internal sealed class ClusterEndpoints(
             .MapGetAndHead("/v1/status", StatusAsync)
             .RequireNodeState(RequiredNodeState.None)
             .WithMetricName("status")
-            .Describe<Contracts.NodeStatus>("Show this node's status", [Parameters.At]);
+            .Describe<NodeStatus>("Show this node's status", [Parameters.At]);
     }
 
     /// <summary>
@@ -124,7 +123,7 @@ internal sealed class ClusterEndpoints(
         bool showsTotals =
             view is not null
             && request.Caller.PermissionsBy(view.Table<AuthView>(), host.Host).Admin.HasFlag(AdminPermissions.Metrics);
-        Contracts.NodeStatus body = Describe(status, hash, showsTotals) with { DataKeys = dataKeys };
+        NodeStatus body = Describe(status, hash, showsTotals) with { DataKeys = dataKeys };
         if (view is not null)
         {
             body = WithStore(body, view, showsTotals);
@@ -225,7 +224,7 @@ internal sealed class ClusterEndpoints(
                 .Take(MaxQueuedClients),
         ];
 
-    private Contracts.NodeStatus Describe(NodeStatus status, StateHash? hash, bool showsTotals)
+    private NodeStatus Describe(ReplicaStatus status, StateHash? hash, bool showsTotals)
     {
         MemoryUsage memory = memoryUse.Measure();
         return new()
@@ -294,7 +293,7 @@ internal sealed class ClusterEndpoints(
         };
     }
 
-    private Contracts.NodeStatus WithStore(Contracts.NodeStatus status, KvView view, bool showsTotals)
+    private NodeStatus WithStore(NodeStatus status, KvView view, bool showsTotals)
     {
         QuotaUsage quota = QuotaUsage.Of(view, settings.QuotaBytes);
         return status with
@@ -315,7 +314,7 @@ internal sealed class ClusterEndpoints(
         };
     }
 
-    private string PhaseName(NodeStatus status) =>
+    private string PhaseName(ReplicaStatus status) =>
         status switch
         {
             _ when host.Phase == NodePhase.Stopping => "stopping",

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using RaftStore.Cluster.Faults;
 using RaftStore.Contracts;
 using RaftStore.Node;
-using PeerFault = RaftStore.Cluster.Faults.PeerFault;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -20,7 +19,7 @@ internal static class FaultsJson
         change = new FaultChange(
             body.To ?? [],
             body.From ?? [],
-            new PeerFault(body.Drop ?? false, body.DelayMs ?? 0),
+            new LinkFault(body.Drop ?? false, body.DelayMs ?? 0),
             body.StallLogMs,
             body.TickFactor
         )
@@ -50,6 +49,6 @@ internal static class FaultsJson
         return detail is null ? null : JsonBody.Invalid(detail);
     }
 
-    private static Contracts.PeerFault[] From(ImmutableSortedDictionary<string, PeerFault> faults) =>
-        [.. faults.Select(fault => new Contracts.PeerFault(fault.Key, fault.Value.Drops, fault.Value.DelayMs))];
+    private static PeerFault[] From(ImmutableSortedDictionary<string, LinkFault> faults) =>
+        [.. faults.Select(fault => new PeerFault(fault.Key, fault.Value.Drops, fault.Value.DelayMs))];
 }

@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
+using RaftStore.Kv;
 using RaftStore.Kv.History;
 using RaftStore.Server.Overload;
 using RaftStore.Server.Requests;
@@ -272,7 +273,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         async ValueTask<bool> WriteKeyAsync(byte[] key)
         {
             int maxValueBytes = keysOnly ? 0 : int.MaxValue;
-            bool hasBefore = reader.TryGet(key, revisions.From, maxValueBytes, out Kv.KvItem item, out _, out _);
+            bool hasBefore = reader.TryGet(key, revisions.From, maxValueBytes, out StoredItem item, out _, out _);
             writer.Write(hasBefore ? "{\"before\":"u8 : "{"u8);
             bool isOpen = !hasBefore || await writer.WriteItemAsync(item, keysOnly, utf8);
             if (isOpen && reader.TryGet(key, revisions.To, maxValueBytes, out item, out _, out _))

@@ -65,20 +65,20 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
     ];
 
     /// <summary>The keys that a query selects: one key, a prefix, or a range. Without any of these, all keys.</summary>
-    public static KeyRange RangeOf(RequestTarget target)
+    public static KvRange RangeOf(RequestTarget target)
     {
         if (Key.Of(target) is { } key)
         {
-            return KeyRange.Only(key);
+            return KvRange.Only(key);
         }
 
         if (Prefix.Of(target) is { } prefix)
         {
-            return KeyRange.Prefix(prefix);
+            return KvRange.Prefix(prefix);
         }
 
         byte[] start = Start.Of(target) ?? [];
-        return End.Of(target) is { } end ? KeyRange.Between(start, end) : KeyRange.From(start);
+        return End.Of(target) is { } end ? KvRange.Between(start, end) : KvRange.From(start);
     }
 
     /// <summary>The freshness and the revision that a checked query asks for.</summary>

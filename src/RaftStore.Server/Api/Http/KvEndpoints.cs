@@ -25,7 +25,7 @@ internal sealed class KvEndpoints(KvService store, BodyReader bodies, CommonHead
             .WithMetricName("key")
             .WithPolicy(policy => policy with { RunsInline = true });
         key.MapGetAndHead("/v1/kv/{**key}", GetAsync)
-            .Describe<Contracts.KvItem>(
+            .Describe<KvItem>(
                 "Read a key: its raw value, or the item with Accept: application/json",
                 InPath(KeyQuery.Get),
                 isRawByDefault: true

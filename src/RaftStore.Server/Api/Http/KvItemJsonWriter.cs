@@ -14,7 +14,12 @@ internal static class KvItemJsonWriter
     /// <param name="utf8">True to write key and value as plain strings if both are valid UTF-8.</param>
     /// <returns>False if the client has disconnected.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public static async ValueTask<bool> WriteItemAsync(this PipeWriter writer, KvItem item, bool keysOnly, bool utf8)
+    public static async ValueTask<bool> WriteItemAsync(
+        this PipeWriter writer,
+        StoredItem item,
+        bool keysOnly,
+        bool utf8
+    )
     {
         bool plain = utf8 && Utf8.IsValid(item.Key.Span) && (keysOnly || Utf8.IsValid(item.Value.Span));
         writer.Write("{\"key\":"u8);
@@ -37,7 +42,7 @@ internal static class KvItemJsonWriter
     }
 
     /// <summary>Writes one item in base64, in one piece.</summary>
-    public static void WriteShortItem(this IBufferWriter<byte> writer, in KvItem item)
+    public static void WriteShortItem(this IBufferWriter<byte> writer, in StoredItem item)
     {
         writer.Write("{\"key\":"u8);
         writer.WriteShortString(item.Key.Span, utf8: false);
@@ -46,7 +51,7 @@ internal static class KvItemJsonWriter
         WriteTail(writer, item, utf8: false, plain: false);
     }
 
-    private static void WriteTail(IBufferWriter<byte> writer, in KvItem item, bool utf8, bool plain)
+    private static void WriteTail(IBufferWriter<byte> writer, in StoredItem item, bool utf8, bool plain)
     {
         writer.Write(",\"createRevision\":"u8);
         writer.WriteNumber(item.CreateRevision);

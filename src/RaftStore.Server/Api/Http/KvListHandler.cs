@@ -24,7 +24,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         }
 
         RequestTarget target = request.Target;
-        KeyRange range = KeyQuery.RangeOf(target);
+        KvRange range = KeyQuery.RangeOf(target);
         bool reverse = Parameters.Reverse.IsSet(target);
         bool keysOnly = Parameters.KeysOnly.IsSet(target);
         bool countOnly = Parameters.CountOnly.IsSet(target);
@@ -148,7 +148,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         PipeWriter writer = context.Response.BodyWriter;
         WritePageHead(writer, page, revision, digest);
         bool utf8 = Parameters.IsUtf8(request.Target);
-        IAsyncEnumerable<KvItem> listed = items.ItemsAsync(context.NextTimeSlice).Take(page.Items);
+        IAsyncEnumerable<StoredItem> listed = items.ItemsAsync(context.NextTimeSlice).Take(page.Items);
         if (
             await context.Response.WriteListAsync(listed, item =>
                 writer.WriteItemAsync(item, items.Query.KeysOnly, utf8)
@@ -185,7 +185,9 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         try
         {
             await foreach (
-                KvItem item in isHead ? AsyncEnumerable.Empty<KvItem>() : items.ItemsAsync(context.NextTimeSlice)
+                StoredItem item in isHead
+                    ? AsyncEnumerable.Empty<StoredItem>()
+                    : items.ItemsAsync(context.NextTimeSlice)
             )
             {
                 bool isOpen = await writer.WriteItemAsync(item, items.Query.KeysOnly, utf8);

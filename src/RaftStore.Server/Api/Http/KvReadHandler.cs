@@ -37,7 +37,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         using ReadOutcome read = await store.ReadAsync(request.Call, constraints, ContinuationThread.EventLoop);
         if (SetStaleness(context.Response, read) is { } refused)
         {
-            request.Received.Audit?.Note(KeyRange.Only(request.Key.ToArray()), KeyAccess.Read);
+            request.Received.Audit?.Note(KvRange.Only(request.Key.ToArray()), KeyAccess.Read);
             return refused;
         }
 
@@ -49,7 +49,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
                 read.Reader!,
                 revision,
                 match,
-                out KvItem item,
+                out StoredItem item,
                 out int valueBytes,
                 out Attribution attribution
             ) is
@@ -120,7 +120,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         KvReader reader,
         long revision,
         EntityTag match,
-        out KvItem item,
+        out StoredItem item,
         out int valueBytes,
         out Attribution attribution
     )
@@ -200,7 +200,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         }
     }
 
-    private static async ValueTask WriteAsync(HttpContext context, KvRequest request, KvItem item)
+    private static async ValueTask WriteAsync(HttpContext context, KvRequest request, StoredItem item)
     {
         HttpResponse response = context.Response;
         IHeaderDictionary headers = response.Headers;
@@ -233,7 +233,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             return;
         }
 
-        request.Received.ListedRange = KeyRange.Only(request.Key);
+        request.Received.ListedRange = KvRange.Only(request.Key);
 
         // Flush every slice. In a non-chunked response, Kestrel does not send bytes that are written after the last
         // flush.

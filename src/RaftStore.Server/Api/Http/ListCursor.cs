@@ -34,7 +34,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     /// <summary>
     /// A digest of the query that a cursor belongs to: range, direction, and whether values are included.
     /// </summary>
-    public static ulong Digest(KeyRange range, bool reverse, bool keysOnly)
+    public static ulong Digest(KvRange range, bool reverse, bool keysOnly)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         Span<byte> head = stackalloc byte[6];
@@ -106,16 +106,16 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     /// full key is looked up in the store.
     /// </summary>
     /// <param name="range">The key range being listed.</param>
-    public async ValueTask<ListCursor> ResolveAsync(KvReader reader, KeyRange range, HttpContext context)
+    public async ValueTask<ListCursor> ResolveAsync(KvReader reader, KvRange range, HttpContext context)
     {
         if (LastKey.Length <= WholeKeyBytes)
         {
             return this;
         }
 
-        KeyRange alike = KeyRange.Prefix(LastKey[..WholeKeyBytes]);
+        KvRange alike = KvRange.Prefix(LastKey[..WholeKeyBytes]);
         RangeQuery query = new(range.Contains(alike) ? alike : range) { Revision = Revision, KeysOnly = true };
-        await foreach (KvItem item in reader.Read(query).ItemsAsync(context.NextTimeSlice))
+        await foreach (StoredItem item in reader.Read(query).ItemsAsync(context.NextTimeSlice))
         {
             if (Shorten(item.Key.Span).SequenceEqual(LastKey.Span))
             {
@@ -127,7 +127,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     }
 
     /// <summary>The part of the range after the cursor.</summary>
-    public KeyRange Rest(KeyRange range, bool reverse)
+    public KvRange Rest(KvRange range, bool reverse)
     {
         if (reverse)
         {
@@ -137,7 +137,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         // The range of one key ends at the next key in byte order.
         return range with
         {
-            Start = KeyRange.Only(LastKey).End!.Value,
+            Start = KvRange.Only(LastKey).End!.Value,
         };
     }
 

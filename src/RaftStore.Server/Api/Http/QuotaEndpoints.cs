@@ -51,8 +51,8 @@ internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, Bod
         IEnumerable<PrefixQuota> visible = read.View!.Table<QuotasView>()
             .All.Where(quota =>
                 seesAll
-                || permissions.MayRead(KeyRange.Prefix(quota.Prefix))
-                || permissions.MayWrite(KeyRange.Prefix(quota.Prefix))
+                || permissions.MayRead(KvRange.Prefix(quota.Prefix))
+                || permissions.MayWrite(KvRange.Prefix(quota.Prefix))
             );
         return common.WriteJson(
             context.Response,
@@ -115,7 +115,7 @@ internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, Bod
 
     private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request, SetQuotaCommand command)
     {
-        request.Audit?.Note(KeyRange.Prefix(command.Prefix), KeyAccess.Write);
+        request.Audit?.Note(KvRange.Prefix(command.Prefix), KeyAccess.Write);
         ChangeOutcome outcome = await store.WriteAsync(request.Call, command);
         return outcome.Problem
             ?? (

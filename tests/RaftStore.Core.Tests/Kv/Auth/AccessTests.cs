@@ -75,9 +75,9 @@ public sealed class AccessTests
             "keep the value" => new PutCommand("a/1"u8, default) { KeepsValue = true }.Encode(),
             "delete" => DeleteCommand.Encode("a/1"u8),
             "delete if it exists" => DeleteCommand.Encode("a/1"u8, new KvCondition(KvConditionKind.Exists, 0)),
-            "delete a range" => DeleteRangeCommand.Encode(KeyRange.Prefix("a/"u8.ToArray())),
+            "delete a range" => DeleteRangeCommand.Encode(KvRange.Prefix("a/"u8.ToArray())),
             "delete a range and tell the values" => DeleteRangeCommand.Encode(
-                KeyRange.Prefix("a/"u8.ToArray()),
+                KvRange.Prefix("a/"u8.ToArray()),
                 wantsPrevious: true
             ),
             "delete more than the prefix" => DeleteRangeCommand.Encode(Bytes.Range("a/", "a1")),
@@ -117,21 +117,21 @@ public sealed class AccessTests
             KvStatus.Forbidden,
             As(
                 Both,
-                new KvTransaction([Compare(KeyRange.Only("b/1"u8.ToArray()))], harmless, new KvOperations()).Encode()
+                new KvTransaction([Compare(KvRange.Only("b/1"u8.ToArray()))], harmless, new KvOperations()).Encode()
             ).Status
         );
         Assert.Equal(
             KvStatus.Forbidden,
             As(
                 Both,
-                new KvTransaction([Compare(KeyRange.From("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()
+                new KvTransaction([Compare(KvRange.From("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()
             ).Status
         );
         Assert.Equal(
             KvStatus.Done,
             As(
                 Both,
-                new KvTransaction([Compare(KeyRange.Prefix("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()
+                new KvTransaction([Compare(KvRange.Prefix("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()
             ).Status
         );
         Assert.Throws<AccessDeniedException>(() =>
@@ -204,10 +204,10 @@ public sealed class AccessTests
         );
 
         Assert.True(view.TryGet("a/1"u8, view.Revision, out _));
-        Assert.Single(view.List(KeyRange.Prefix("a/"u8.ToArray()), view.Revision).Items);
+        Assert.Single(view.List(KvRange.Prefix("a/"u8.ToArray()), view.Revision).Items);
         Assert.Throws<AccessDeniedException>(() => view.TryGet("b/1"u8, view.Revision, out _));
         Assert.Throws<AccessDeniedException>(() => view.DeletedRevision("b/none"u8, view.Revision));
-        Assert.Throws<AccessDeniedException>(() => view.Count(KeyRange.From(default), view.Revision));
+        Assert.Throws<AccessDeniedException>(() => view.Count(KvRange.From(default), view.Revision));
         Assert.Throws<AccessDeniedException>(() =>
             view.Query(new RangeQuery(Bytes.Range("a/", "b")) { CountOnly = true })
         );
@@ -318,15 +318,15 @@ public sealed class AccessTests
     private static KvOperations Reading(string key)
     {
         KvOperations operations = new();
-        operations.Read(new RangeQuery(KeyRange.Only(Bytes.Of(key))));
+        operations.Read(new RangeQuery(KvRange.Only(Bytes.Of(key))));
         return operations;
     }
 
-    private static KvCompare Compare(KeyRange range) =>
+    private static KvCompare Compare(KvRange range) =>
         new(range.Start, range, KvCompareTarget.Version, KvCompareOperator.Greater, 0, default);
 
     private static AuthRole Role(string name, string prefix, KeyAccess access) =>
-        new(name, [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)], AdminPermissions.None);
+        new(name, [new KeyPermission(KvRange.Prefix(Bytes.Of(prefix)), access)], AdminPermissions.None);
 
     private static AuthAccount User(string name, long number, string role) =>
         new(name, IsToken: false, number, "", 0, 0, [role]);

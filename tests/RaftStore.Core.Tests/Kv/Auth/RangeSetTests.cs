@@ -29,8 +29,8 @@ public sealed class RangeSetTests
     [Fact]
     public void Contains_EveryKey_WithOrWithoutAStart()
     {
-        Assert.True(new RangeSet([KeyRange.From(new byte[1])]).Contains(KeyRange.Prefix(default)));
-        Assert.True(new RangeSet([KeyRange.Prefix(default)]).Contains(KeyRange.From(new byte[1])));
+        Assert.True(new RangeSet([KvRange.From(new byte[1])]).Contains(KvRange.Prefix(default)));
+        Assert.True(new RangeSet([KvRange.Prefix(default)]).Contains(KvRange.From(new byte[1])));
     }
 
     /// <summary>Compared with a search through all ranges, key by key.</summary>
@@ -40,9 +40,9 @@ public sealed class RangeSetTests
         Random random = new(5);
         for (int round = 0; round < 2000; round++)
         {
-            KeyRange[] ranges = [.. Enumerable.Range(0, random.Next(5)).Select(_ => Any(random))];
+            KvRange[] ranges = [.. Enumerable.Range(0, random.Next(5)).Select(_ => Any(random))];
             RangeSet union = new(ranges);
-            KeyRange asked = Any(random);
+            KvRange asked = Any(random);
             bool[] has =
             [
                 .. Enumerable
@@ -57,6 +57,6 @@ public sealed class RangeSetTests
     }
 
     /// <summary>From one letter to another; the letters between them stand for all keys.</summary>
-    private static KeyRange Any(Random random) =>
-        KeyRange.Between(new[] { (byte)random.Next('a', 'k') }, new[] { (byte)random.Next('a', 'l') });
+    private static KvRange Any(Random random) =>
+        KvRange.Between(new[] { (byte)random.Next('a', 'k') }, new[] { (byte)random.Next('a', 'l') });
 }

@@ -264,7 +264,7 @@ public sealed class KvCommandTests
     public void Commands_AsObjects_HaveTheSameBytes()
     {
         KvCondition condition = new(KvConditionKind.Exists, 0);
-        KeyRange range = KeyRange.Between("a"u8.ToArray(), "b"u8.ToArray());
+        KvRange range = KvRange.Between("a"u8.ToArray(), "b"u8.ToArray());
         KvSettingChange[] changes = [Change("valueBytesMax", 9), Change("quotaBytes", 1 << 20)];
 
         AssertSame(
@@ -278,8 +278,8 @@ public sealed class KvCommandTests
         );
         AssertSame(DeleteRangeCommand.Encode(range), new DeleteRangeCommand(range));
         AssertSame(
-            DeleteRangeCommand.Encode(KeyRange.From("a"u8.ToArray())),
-            new DeleteRangeCommand(KeyRange.From("a"u8.ToArray()))
+            DeleteRangeCommand.Encode(KvRange.From("a"u8.ToArray())),
+            new DeleteRangeCommand(KvRange.From("a"u8.ToArray()))
         );
         AssertSame(CompactCommand.Encode(3), new CompactCommand(3));
         AssertSame(SettingsCommand.Encode(changes), new SettingsCommand(changes));
@@ -300,8 +300,8 @@ public sealed class KvCommandTests
         Assert.False(new PutCommand([], "v"u8).HasValidKeys);
         Assert.False(new PutCommand(tooLong, "v"u8).HasValidKeys);
         Assert.False(new DeleteCommand(tooLong).HasValidKeys);
-        Assert.False(new DeleteRangeCommand(KeyRange.From(tooLong)).HasValidKeys);
-        Assert.False(new DeleteRangeCommand(KeyRange.Between("a"u8.ToArray(), tooLong)).HasValidKeys);
+        Assert.False(new DeleteRangeCommand(KvRange.From(tooLong)).HasValidKeys);
+        Assert.False(new DeleteRangeCommand(KvRange.Between("a"u8.ToArray(), tooLong)).HasValidKeys);
         Assert.True(new DeleteCommand(tooLong.AsSpan(1)).HasValidKeys);
     }
 
@@ -506,9 +506,9 @@ public sealed class KvCommandTests
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode([], "v"u8));
         Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode(tooLong, "v"u8));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteCommand.Encode(tooLong));
-        Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.From(tooLong)));
+        Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KvRange.From(tooLong)));
         Assert.Throws<ArgumentOutOfRangeException>(() =>
-            DeleteRangeCommand.Encode(KeyRange.Between("a"u8.ToArray(), tooLong))
+            DeleteRangeCommand.Encode(KvRange.Between("a"u8.ToArray(), tooLong))
         );
         Assert.Throws<ArgumentOutOfRangeException>(() =>
             PutCommand.Encode("k"u8, new byte[HardLimits.MaxValueBytes + 1])

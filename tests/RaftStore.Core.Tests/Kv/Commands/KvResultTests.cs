@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Tests.Commands;
 
 public sealed class KvResultTests
 {
-    private static readonly KvItem Item = new(
+    private static readonly StoredItem Item = new(
         "key"u8.ToArray(),
         "value"u8.ToArray(),
         CreateRevision: 3,

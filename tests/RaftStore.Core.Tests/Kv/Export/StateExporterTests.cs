@@ -107,7 +107,7 @@ public sealed class StateExporterTests
     private static (KvStore Store, KvSnapshotInfo Facts) Copy(KvReader reader, Action betweenSteps)
     {
         using StateExporter exporter = new(reader);
-        (List<KvItem> items, ArrayBufferWriter<byte> annex) = ([], new());
+        (List<StoredItem> items, ArrayBufferWriter<byte> annex) = ([], new());
         ItemVisitor collect = (in KvItemSpan item) =>
         {
             items.Add(item.ToItem());
@@ -124,7 +124,7 @@ public sealed class StateExporterTests
         using StateImporter importer = new(checksOnly: false);
         Queue<byte[]> blocks = new([.. annex.WrittenSpan.ToArray().Chunk(7), []]);
         importer.UseAnnex(() => blocks.Dequeue());
-        foreach (KvItem item in Enumerable.Reverse(items))
+        foreach (StoredItem item in Enumerable.Reverse(items))
         {
             importer.AddKey(
                 [.. item.Key.Span, .. item.Value.Span],

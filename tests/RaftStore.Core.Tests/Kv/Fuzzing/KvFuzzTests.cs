@@ -17,13 +17,13 @@ public sealed class KvFuzzTests
         KvOperations operations = new();
         operations.Put(new PutCommand(key, [1]));
         operations.Read(
-            new RangeQuery(KeyRange.Prefix(key))
+            new RangeQuery(KvRange.Prefix(key))
             {
                 Order = RangeSortOrder.ModRevision,
                 Created = new RevisionBounds(1, 5),
             }
         );
-        operations.Delete(new DeleteRangeCommand(KeyRange.Prefix(new byte[] { 1 }), wantsPrevious: true));
+        operations.Delete(new DeleteRangeCommand(KvRange.Prefix(new byte[] { 1 }), wantsPrevious: true));
         KvCompare[] compares =
         [
             KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 1),
@@ -34,11 +34,11 @@ public sealed class KvFuzzTests
         byte[][] samples =
         [
             new KvTransaction(compares, operations, nesting).ToBytes(),
-            RangeQueryCodec.Encode(new RangeQuery(KeyRange.Prefix(key)) { Revision = 3, IsDescending = true }),
+            RangeQueryCodec.Encode(new RangeQuery(KvRange.Prefix(key)) { Revision = 3, IsDescending = true }),
             PutCommand.Encode(key, [1, 2, 3]),
             PutCommand.Encode(key, [1, 2, 3], new KvCondition(KvConditionKind.ModRevisionIs, 1), wantsPrevious: true),
             DeleteCommand.Encode(key, new KvCondition(KvConditionKind.Exists, 0)),
-            DeleteRangeCommand.Encode(KeyRange.Prefix(key)),
+            DeleteRangeCommand.Encode(KvRange.Prefix(key)),
             CompactCommand.Encode(1),
             new SetClockCommand(TimeMs: 1 << 30).ToBytes(),
             new RevertCommand(key, To: 2).ToBytes(),

@@ -104,7 +104,7 @@ public sealed class AttributionTests
         using KvReader reader = _store.OpenReader()!;
         ChangeLogPage page = new(
             reader,
-            KeyRange.From(default),
+            KvRange.From(default),
             since: View.Revision - 3,
             View.Revision,
             maxRevisions: 10,

@@ -36,7 +36,7 @@ public sealed class DeletionPreviewTests
     private static void AssertRight(bool isUndoable, int valueBytes, int freeBytes = 1000, int maxCost = 1000)
     {
         using KvStore store = new();
-        KeyRange range = KeyRange.Prefix(Bytes.Of("a/"));
+        KvRange range = KvRange.Prefix(Bytes.Of("a/"));
         Apply(StoreWriting.Setting("quotaBytes", QuotaBytes));
         Apply(StoreWriting.Setting("requestCostMax", maxCost));
         Assert.All(Enumerable.Range(0, 4), key => Apply(PutCommand.Encode(Bytes.Of($"a/{key}"), new byte[valueBytes])));

@@ -25,7 +25,7 @@ public sealed class HistoryModelTests
     // The long values are compressed, and differ only in their last byte.
     private static readonly string[] Values = ["", "x", "y", new string('z', 400) + "1", new string('z', 400) + "2"];
 
-    private static readonly KeyRange[] SomeKeys =
+    private static readonly KvRange[] SomeKeys =
     [
         Bytes.Range("a000050", "b000120"),
         Bytes.Range("b000150", "b000151"),
@@ -81,9 +81,9 @@ public sealed class HistoryModelTests
 
     private static string KeyOf(char letter, int number) => Bytes.Text(Bytes.Numbered($"{letter}", number));
 
-    private static NaiveItem Naive(KvItem item) => new(Bytes.Text(item.Value), item.Lease);
+    private static NaiveItem Naive(StoredItem item) => new(Bytes.Text(item.Value), item.Lease);
 
-    private static KeyRange RangeOf(string prefix) => KeyRange.Prefix(Bytes.Of(prefix));
+    private static KvRange RangeOf(string prefix) => KvRange.Prefix(Bytes.Of(prefix));
 
     private void Write()
     {
@@ -186,7 +186,7 @@ public sealed class HistoryModelTests
             Assert.All(plan, write =>
                 Assert.Equal(
                     write.Item,
-                    View.TryGet(Bytes.Of(write.Key), View.Revision, out KvItem item) ? Naive(item) : null
+                    View.TryGet(Bytes.Of(write.Key), View.Revision, out StoredItem item) ? Naive(item) : null
                 )
             );
             See("reverted", plan.Length > 0);
@@ -223,7 +223,7 @@ public sealed class HistoryModelTests
         Assert.All(undone, change =>
             Assert.Equal(
                 change.Before,
-                View.TryGet(Bytes.Of(change.Key), View.Revision, out KvItem item) ? Naive(item) : null
+                View.TryGet(Bytes.Of(change.Key), View.Revision, out StoredItem item) ? Naive(item) : null
             )
         );
         See("undone", undone.Length > 0 && later.Count > 0);

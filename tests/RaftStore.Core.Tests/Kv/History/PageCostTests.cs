@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Tests.History;
 /// <summary>What a page costs, in steps of a few hundred keys or changes.</summary>
 public sealed class PageCostTests
 {
-    private static readonly KeyRange Everything = KeyRange.From(default);
+    private static readonly KvRange Everything = KvRange.From(default);
 
     [Fact]
     public void ChangeLogPage_LongHistory_TakesNoMoreSteps()

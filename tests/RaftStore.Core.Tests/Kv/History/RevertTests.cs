@@ -140,7 +140,7 @@ public sealed class RevertTests
     {
         KeyPermission[] permissions =
         [
-            new(KeyRange.Prefix(Bytes.Of(readable)), KeyAccess.Read),
+            new(KvRange.Prefix(Bytes.Of(readable)), KeyAccess.Read),
             new(Bytes.Range(firstWritable, endWritable), KeyAccess.Write),
         ];
         Apply(
@@ -222,7 +222,7 @@ public sealed class RevertTests
         const int keyBytes = 3 + 1000 + KvLimits.VersionOverheadBytes;
         Put("p/1", new string('v', 1000));
         Put("p/2", new string('v', 1000));
-        long deletion = Apply(new DeleteRangeCommand(KeyRange.Prefix(Bytes.Of("p/"))).ToBytes()).Revision;
+        long deletion = Apply(new DeleteRangeCommand(KvRange.Prefix(Bytes.Of("p/"))).ToBytes()).Revision;
 
         // The store has room for the deletion's history and one restored key. The older history may go.
         long quotaBytes = View.LiveBytes + (2 * (keyBytes + KvLimits.TombstoneBytes)) + keyBytes + spareBytes;

@@ -86,7 +86,7 @@ public sealed class LeaseTests
         long before = Current().Revision;
         Expire(term: 2, timeMs: 6000);
 
-        KvItem change = Assert.Single(Current().ChangesAfter(before));
+        StoredItem change = Assert.Single(Current().ChangesAfter(before));
         Assert.Equal(("a", 0, 7), (Bytes.Text(change.Key), change.Version, change.Lease));
         Assert.Empty(View().All);
     }
@@ -269,9 +269,9 @@ public sealed class LeaseTests
 
     private LeasesView View() => _store.Current.Table<LeasesView>();
 
-    private KvItem Item(string key)
+    private StoredItem Item(string key)
     {
-        Assert.True(Current().TryGet(Bytes.Of(key), Current().Revision, out KvItem item));
+        Assert.True(Current().TryGet(Bytes.Of(key), Current().Revision, out StoredItem item));
         return item;
     }
 }

@@ -128,7 +128,7 @@ public sealed class LockTests
     {
         Acquire("a");
         KvResult[] requests = [Acquire("b"), Acquire("b"), Acquire("b")];
-        KvItem key = requests[0].Previous!.Value;
+        StoredItem key = requests[0].Previous!.Value;
 
         IEnumerable<KvStatus> left = requests.Select(request =>
             Apply(
@@ -288,7 +288,7 @@ public sealed class LockTests
         KvResult refused = Apply(Guards.Fenced("job", old.Version, put).Span);
 
         Assert.Equal((KvStatus.FenceFailed, next.Version), (refused.Status, refused.Previous!.Value.CreateRevision));
-        Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
+        Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out StoredItem item));
         Assert.Equal(1, item.Version);
     }
 
@@ -304,7 +304,7 @@ public sealed class LockTests
 
         Assert.Equal((first.Status, first.Revision, first.Version), (again.Status, again.Revision, again.Version));
         Assert.Equal(KvStatus.KeyReused, Apply(Guards.Once("try-1", PutCommand.Encode("k"u8, "3"u8)).Span).Status);
-        Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
+        Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out StoredItem item));
         Assert.Equal("2", Bytes.Text(item.Value));
     }
 
@@ -364,7 +364,7 @@ public sealed class LockTests
     {
         Apply(PutCommand.Encode("k"u8, "1"u8));
         KvOperations operations = new();
-        operations.Read(new RangeQuery(KeyRange.Only(Bytes.Of("k"))));
+        operations.Read(new RangeQuery(KvRange.Only(Bytes.Of("k"))));
         for (int i = 0; i < depth; i++)
         {
             KvOperations outer = new();

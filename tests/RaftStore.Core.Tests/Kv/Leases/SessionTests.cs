@@ -54,7 +54,7 @@ public sealed class SessionTests
 
         Assert.Equal(Idempotency.MaxResultBytes, Apply(Guards.Once("once", put.Span)).Previous!.Value.Value.Length);
         Assert.Equal(KvStatus.ResultForgotten, Apply(Guards.Once("once", put.Span)).Status);
-        Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
+        Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out StoredItem item));
         Assert.Equal(2, item.Version);
     }
 

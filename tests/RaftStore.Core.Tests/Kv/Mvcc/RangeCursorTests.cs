@@ -11,7 +11,7 @@ public sealed class RangeCursorTests : IDisposable
 {
     private const int Keys = 17_000;
 
-    private static readonly RangeQuery All = new(KeyRange.From(default));
+    private static readonly RangeQuery All = new(KvRange.From(default));
 
     private readonly KvStore _store = new();
 

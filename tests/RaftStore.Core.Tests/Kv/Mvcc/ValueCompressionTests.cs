@@ -32,7 +32,9 @@ public sealed class ValueCompressionTests
 
         foreach (KvStore each in (KvStore[])[store, loaded])
         {
-            IEnumerable<KvItem> items = each.Current.List(KeyRange.From(default), Keys + 1, Keys, reverse: false).Items;
+            IEnumerable<StoredItem> items = each
+                .Current.List(KvRange.From(default), Keys + 1, Keys, reverse: false)
+                .Items;
             Assert.Equal(
                 values.Select(value => Convert.ToBase64String(value)),
                 items.Select(item => Convert.ToBase64String(item.Value.Span))

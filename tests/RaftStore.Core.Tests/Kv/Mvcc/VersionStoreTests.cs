@@ -82,11 +82,11 @@ public sealed class VersionStoreTests : IDisposable
         Assert.Equal(["k=old", "z=first", "k=", "k=new"], Events().Select(change => $"{change.Key}={change.Value}"));
         Assert.Equal(
             ["k", "z"],
-            Scan(KeyRange.From(default), new ChangeId(3, 0), isReverse: false).Select(change => change.Key)
+            Scan(KvRange.From(default), new ChangeId(3, 0), isReverse: false).Select(change => change.Key)
         );
         Assert.Equal(
             ["z"],
-            Scan(KeyRange.From(default), new ChangeId(3, 1), isReverse: false).Select(change => change.Key)
+            Scan(KvRange.From(default), new ChangeId(3, 1), isReverse: false).Select(change => change.Key)
         );
         ReclaimBefore(4);
         Assert.Equal("new", Encoding.ASCII.GetString(_store.Find("k"u8).Live!.Value.Value));
@@ -107,7 +107,7 @@ public sealed class VersionStoreTests : IDisposable
 
         Assert.Equal(
             keys.Where(key => key != keys[7]),
-            Scan(KeyRange.From(default), ChangeId.Latest, isReverse: false).Select(change => change.Key)
+            Scan(KvRange.From(default), ChangeId.Latest, isReverse: false).Select(change => change.Key)
         );
     }
 
@@ -120,7 +120,7 @@ public sealed class VersionStoreTests : IDisposable
         foreach (bool isReverse in (bool[])[false, true])
         {
             ChangeId asOf = ChangeId.EndOf(_revision);
-            List<Change> seen = Scan(KeyRange.From(default), asOf, isReverse, betweenBatches: () =>
+            List<Change> seen = Scan(KvRange.From(default), asOf, isReverse, betweenBatches: () =>
             {
                 NextRevision();
                 string key = KeyOf(random.Next(4000));
@@ -142,10 +142,10 @@ public sealed class VersionStoreTests : IDisposable
 
         ReclaimBefore(4);
 
-        Assert.Equal(1, Count(KeyRange.From(default), ChangeId.EndOf(3)));
-        Assert.Throws<RevisionCompactedException>(() => Count(KeyRange.From(default), ChangeId.EndOf(2)));
+        Assert.Equal(1, Count(KvRange.From(default), ChangeId.EndOf(3)));
+        Assert.Throws<RevisionCompactedException>(() => Count(KvRange.From(default), ChangeId.EndOf(2)));
         Assert.Throws<RevisionCompactedException>(() =>
-            Scan(KeyRange.From(default), new ChangeId(3, -1), isReverse: false)
+            Scan(KvRange.From(default), new ChangeId(3, -1), isReverse: false)
         );
     }
 
@@ -221,7 +221,7 @@ public sealed class VersionStoreTests : IDisposable
         }
     }
 
-    private List<Change> Scan(KeyRange range, ChangeId asOf, bool isReverse, Action? betweenBatches = null)
+    private List<Change> Scan(KvRange range, ChangeId asOf, bool isReverse, Action? betweenBatches = null)
     {
         List<Change> seen = [];
         for (RangeScan scan = new(_store, range, asOf, isReverse); !scan.IsOver; betweenBatches?.Invoke())
@@ -257,8 +257,8 @@ public sealed class VersionStoreTests : IDisposable
         for (int i = 0; i < 4; i++)
         {
             byte[] start = i == 0 ? [] : Encode(KeyOf(random.Next(keys)));
-            KeyRange range =
-                i % 2 == 0 ? KeyRange.From(start) : KeyRange.Between(start, Encode(KeyOf(random.Next(keys + 1))));
+            KvRange range =
+                i % 2 == 0 ? KvRange.From(start) : KvRange.Between(start, Encode(KeyOf(random.Next(keys + 1))));
             List<Change> expected = all.FindAll(change => range.Contains(Encode(change.Key)));
             Assert.Equal(expected.Count, Count(range, asOf));
             Assert.True(expected.SequenceEqual(Scan(range, asOf, isReverse: false)), "the scan differs");
@@ -272,6 +272,6 @@ public sealed class VersionStoreTests : IDisposable
     /// <param name="Value">Null for a deletion.</param>
     private sealed record Change(string Key, string? Value, VersionMetadata Stamp);
 
-    private long Count(KeyRange range, ChangeId asOf) =>
+    private long Count(KvRange range, ChangeId asOf) =>
         new RangeCursor(_store, new RangeQuery(range), asOf, new CostMeter()).Count();
 }

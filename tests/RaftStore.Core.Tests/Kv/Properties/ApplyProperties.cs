@@ -90,7 +90,7 @@ public sealed class ApplyProperties
             {
                 foreach (
                     byte[] put in puts.Where(
-                        (_, i) => !store.Current.TryGet(Bytes.Of(keys[i]), store.Current.Revision, out KvItem _)
+                        (_, i) => !store.Current.TryGet(Bytes.Of(keys[i]), store.Current.Revision, out StoredItem _)
                     )
                 )
                 {
@@ -195,8 +195,10 @@ public sealed class ApplyProperties
     /// <summary>Judges by the two states alone, so it needs to know no command.</summary>
     private static void AssertPermitted(AccountPermissions permissions, KvView before, KvView after, KvResult result)
     {
-        IEnumerable<KvItem> written = after.ItemsAt(after.Revision).Where(item => item.ModRevision > before.Revision);
-        IEnumerable<KvItem> deleted = before
+        IEnumerable<StoredItem> written = after
+            .ItemsAt(after.Revision)
+            .Where(item => item.ModRevision > before.Revision);
+        IEnumerable<StoredItem> deleted = before
             .ItemsAt(before.Revision)
             .Where(item => !after.TryGet(item.Key.Span, after.Revision, out _));
         Assert.All(written.Concat(deleted), item =>

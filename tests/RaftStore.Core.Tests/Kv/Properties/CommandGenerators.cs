@@ -221,12 +221,12 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             (1, Gen.Const(new UpgradeRulesCommand(RulesVersion.Latest).ToBytes()))
         );
 
-    private Gen<KeyRange> Range =>
+    private Gen<KvRange> Range =>
         Gen.OneOf(
-            Gen.Const(KeyRange.From(default)),
-            key.Select(start => KeyRange.From(start)),
-            key.Select(prefix => KeyRange.Prefix(prefix)),
-            Gen.Select(key, key, (start, end) => KeyRange.Between(start, end))
+            Gen.Const(KvRange.From(default)),
+            key.Select(start => KvRange.From(start)),
+            key.Select(prefix => KvRange.Prefix(prefix)),
+            Gen.Select(key, key, (start, end) => KvRange.Between(start, end))
         );
 
     private Gen<byte[]> DeleteRange => Gen.Select(Range, Gen.Bool, DeleteRangeCommand.Encode);
@@ -418,7 +418,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         [
             new AuthRole(
                 $"role{number}",
-                [new KeyPermission(KeyRange.Prefix(Bytes.Of(prefix)), access)],
+                [new KeyPermission(KvRange.Prefix(Bytes.Of(prefix)), access)],
                 AdminPermissions.None
             ),
             new AuthAccount($"user{number}", IsToken: false, number, "", 0, 0, [$"role{number}"]),

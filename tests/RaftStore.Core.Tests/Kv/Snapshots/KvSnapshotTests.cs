@@ -312,7 +312,7 @@ public sealed class KvSnapshotTests
         {
             byte[] command =
                 index > 100 ? []
-                : index % 9 == 0 ? DeleteRangeCommand.Encode(KeyRange.From(default))
+                : index % 9 == 0 ? DeleteRangeCommand.Encode(KvRange.From(default))
                 : PutCommand.Encode(Bytes.Numbered("k", index % 7), "v"u8);
             long timeMs = index > 100 ? 5_000 : 0;
             foreach (KvStore store in (KvStore[])[straight, .. loaded])

@@ -26,10 +26,10 @@ internal static class Bytes
 
     internal static byte[] Numbered(string prefix, int number) => Of(prefix + number.ToString("D6"));
 
-    internal static KeyRange Range(string start, string? end) => Range(Of(start), end is null ? null : Of(end));
+    internal static KvRange Range(string start, string? end) => Range(Of(start), end is null ? null : Of(end));
 
-    internal static KeyRange Range(byte[] start, byte[]? end) =>
-        end is null ? KeyRange.From(start) : KeyRange.Between(start, end);
+    internal static KvRange Range(byte[] start, byte[]? end) =>
+        end is null ? KvRange.From(start) : KvRange.Between(start, end);
 
     internal static KvStore Store(KvLimits limits) => new(new KvState(limits));
 
@@ -51,7 +51,7 @@ internal static class Bytes
     }
 
     /// <summary>An item as text, to compare two items by content.</summary>
-    internal static string Describe(KvItem item) =>
+    internal static string Describe(StoredItem item) =>
         $"{Convert.ToHexString(item.Key.Span)}={Convert.ToHexString(item.Value.Span)} c{item.CreateRevision} m{item.ModRevision} v{item.Version} "
         + $"l{item.Lease}";
 }

@@ -88,7 +88,7 @@ internal sealed class NaiveStore(KvLimits limits)
             ? end.ModRevision
             : 0;
 
-    internal List<NaiveVersion> List(KeyRange range, long revision) =>
+    internal List<NaiveVersion> List(KvRange range, long revision) =>
         [.. _keys.Keys.Where(key => IsInside(range, key)).Select(key => LiveAt(key, revision)).OfType<NaiveVersion>()];
 
     internal KvStatus Put(byte[] key, byte[] value, KvCondition condition)
@@ -140,7 +140,7 @@ internal sealed class NaiveStore(KvLimits limits)
         return KvStatus.Done;
     }
 
-    internal KvStatus DeleteRange(KeyRange range)
+    internal KvStatus DeleteRange(KvRange range)
     {
         List<NaiveVersion> doomed = List(range, Revision);
         if (doomed.Count > 0)
@@ -174,7 +174,7 @@ internal sealed class NaiveStore(KvLimits limits)
     }
 
     /// <summary>Notes what a read in a transaction must return.</summary>
-    internal void Read(KeyRange range, int limit) =>
+    internal void Read(KvRange range, int limit) =>
         Reads.AddRange(List(range, Revision).Take(limit).Select(version => version.Describe()));
 
     internal KvStatus Compact(long revision)
@@ -245,7 +245,7 @@ internal sealed class NaiveStore(KvLimits limits)
         return oldest.ModRevision <= CompactedRevision || (enoughAfterIt && tooOld) || IsHistoryTooLarge;
     }
 
-    private static bool IsInside(KeyRange range, byte[] key) =>
+    private static bool IsInside(KvRange range, byte[] key) =>
         Bytes.Order.Compare(key, range.Start.ToArray()) >= 0
         && (range.End is not { } end || Bytes.Order.Compare(key, end.ToArray()) < 0);
 
@@ -285,5 +285,5 @@ internal sealed record NaiveVersion(
 
     internal int StoredBytes => Key.Length + Value.Length;
 
-    internal string Describe() => Bytes.Describe(new KvItem(Key, Value, CreateRevision, ModRevision, Version, 0));
+    internal string Describe() => Bytes.Describe(new StoredItem(Key, Value, CreateRevision, ModRevision, Version, 0));
 }

@@ -51,7 +51,7 @@ internal sealed class RandomCommands(int seed, int keys = 24)
                 naive = store => store.Delete(key, condition);
                 return DeleteCommand.Encode(key, condition, wantsPrevious);
             case 6:
-                KeyRange range = Range();
+                KvRange range = Range();
                 naive = store => store.DeleteRange(range);
                 return DeleteRangeCommand.Encode(range);
             default:
@@ -61,12 +61,12 @@ internal sealed class RandomCommands(int seed, int keys = 24)
         }
     }
 
-    internal KeyRange Range()
+    internal KvRange Range()
     {
         byte[] start = _random.Next(5) == 0 ? [] : Bytes.Numbered("k", _random.Next(keys));
         byte[]? end = _random.Next(5) == 0 ? null : Bytes.Numbered("k", _random.Next(keys));
         return _random.Next(4) == 0
-            ? KeyRange.Prefix(start.AsMemory(0, Math.Min(start.Length, 6)))
+            ? KvRange.Prefix(start.AsMemory(0, Math.Min(start.Length, 6)))
             : Bytes.Range(start, end);
     }
 

@@ -28,7 +28,7 @@ internal sealed record NaiveOperation(
 /// Makes random transactions: comparisons of every kind that hold about half of the time, and operations that often
 /// meet at the same keys.
 /// </summary>
-internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Func<KeyRange> nextRange)
+internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Func<KvRange> nextRange)
 {
     /// <summary>Makes a transaction that keeps the rules.</summary>
     /// <param name="revision">The store's revision, to compare with ones near it.</param>
@@ -68,7 +68,7 @@ internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Fu
         for (int i = random.Next(5); i > 0; i--)
         {
             byte[] key = nextKey();
-            KeyRange range = nextRange();
+            KvRange range = nextRange();
             switch (random.Next(8))
             {
                 case 0:
@@ -114,7 +114,7 @@ internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Fu
             ? Math.Max(0, revision - random.Next(40))
             : random.Next(3);
         byte[] value = target == KvCompareTarget.Value ? Bytes.Random(random, 0, 2) : [];
-        KeyRange? range = random.Next(4) == 0 ? nextRange() : null;
+        KvRange? range = random.Next(4) == 0 ? nextRange() : null;
         return new KvCompare(range?.Start ?? nextKey(), range, target, how, number, value);
     }
 

@@ -35,6 +35,6 @@ internal static class SnapshotBytes
         }
 
         static IEnumerable<string> Items(KvView view, long revision) =>
-            view.List(KeyRange.From(default), revision, int.MaxValue, reverse: false).Items.Select(Bytes.Describe);
+            view.List(KvRange.From(default), revision, int.MaxValue, reverse: false).Items.Select(Bytes.Describe);
     }
 }

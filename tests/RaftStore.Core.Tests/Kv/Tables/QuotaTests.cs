@@ -27,7 +27,7 @@ public sealed class QuotaTests : IDisposable
             (1, key.Select(name => new PutCommand(name, default) { KeepsValue = true }.ToBytes())),
             (1, key.Select(name => PutCommand.Encode(name, [], lease: LeaseBinding.WithTtl(KvLease.MinTtlMs)))),
             (1, key.Select(name => DeleteCommand.Encode(name))),
-            (1, key.Select(prefix => DeleteRangeCommand.Encode(KeyRange.Prefix(prefix)))),
+            (1, key.Select(prefix => DeleteRangeCommand.Encode(KvRange.Prefix(prefix)))),
             (
                 1,
                 Gen.Select(key, key, Gen.Bool, (start, end, hasEnd) =>
@@ -233,7 +233,10 @@ public sealed class QuotaTests : IDisposable
 
     private static (long Bytes, long Keys) UsageOf(PrefixQuota quota, KvView view)
     {
-        KvItem[] items = [.. view.ItemsAt(view.Revision).Where(item => item.Key.Span.StartsWith(quota.Prefix.Span))];
+        StoredItem[] items =
+        [
+            .. view.ItemsAt(view.Revision).Where(item => item.Key.Span.StartsWith(quota.Prefix.Span)),
+        ];
         return (items.Sum(item => item.Key.Length + item.Value.Length), items.Length);
     }
 

@@ -107,7 +107,7 @@ public sealed class TransactionTests
         Assert.Equal(
             ["a=2"],
             _store
-                .Current.List(KeyRange.From(default), 3)
+                .Current.List(KvRange.From(default), 3)
                 .Items.Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}")
         );
     }
@@ -138,7 +138,7 @@ public sealed class TransactionTests
         (string Value, long Lease) PutAndRead(in PutCommand put)
         {
             Assert.Equal(KvStatus.Done, Status(put));
-            Assert.True(_store.Current.TryGet("a"u8, _store.Current.Revision, out KvItem item));
+            Assert.True(_store.Current.TryGet("a"u8, _store.Current.Revision, out StoredItem item));
             return (Bytes.Text(item.Value), item.Lease);
         }
     }
@@ -193,7 +193,7 @@ public sealed class TransactionTests
         Put("b", "1");
         Put("d", "1");
         Put("d", "2");
-        KeyRange range = Bytes.Range(start, end);
+        KvRange range = Bytes.Range(start, end);
 
         Assert.Equal(
             holds,
@@ -357,7 +357,7 @@ public sealed class TransactionTests
         KvOperations success = new();
         success.Put(new PutCommand("a"u8, "1"u8));
         success.Delete(new DeleteRangeCommand(Bytes.Range("b", "c"), wantsPrevious: true));
-        success.Read(new RangeQuery(KeyRange.Only(Bytes.Of("a"))));
+        success.Read(new RangeQuery(KvRange.Only(Bytes.Of("a"))));
         KvCompare compare = KvCompare.OfValue(Bytes.Of("a"), KvCompareOperator.Equal, Bytes.Of("0"));
         byte[] command = new KvTransaction([compare], success, new KvOperations()).ToBytes();
         Assert.Null(KvCommand.Check(command));
@@ -438,7 +438,7 @@ public sealed class TransactionTests
 
         for (int i = 0; i < 64; i++)
         {
-            success.Read(new RangeQuery(KeyRange.Only(Bytes.Numbered("k", i))));
+            success.Read(new RangeQuery(KvRange.Only(Bytes.Numbered("k", i))));
         }
 
         KvResult result = Do(success.ToTransaction());

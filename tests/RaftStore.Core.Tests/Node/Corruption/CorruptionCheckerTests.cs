@@ -77,7 +77,7 @@ public sealed class CorruptionCheckerTests
         Assert.True(report.HasMajority);
         Assert.NotEqual(report.OwnHash, report.OtherHash);
         Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
-        WriteOutcome refused = cluster.Await(cluster.Write(wrong, "b", "1"));
+        ProposalOutcome refused = cluster.Await(cluster.Write(wrong, "b", "1"));
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Diverged), (refused.Certainty, refused.Reason));
         cluster.Commit(cluster.Leader, "b", "1");
     }

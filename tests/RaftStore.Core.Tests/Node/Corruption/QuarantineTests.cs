@@ -118,7 +118,9 @@ public sealed class QuarantineTests
         dead.Kill();
         for (int i = 0; i < ManyWrites; i++)
         {
-            WriteOutcome outcome = cluster.Await(cluster.Write(leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes)));
+            ProposalOutcome outcome = cluster.Await(
+                cluster.Write(leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes))
+            );
             if (outcome.Reason != RefusalReason.None)
             {
                 Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), (outcome.Certainty, outcome.Reason));

@@ -11,7 +11,7 @@ internal static class Fullness
             node.Disk.CapacityBytes = node.Disk.UsedBytes + freeBytes;
         }
 
-        WriteOutcome outcome = default;
+        ProposalOutcome outcome = default;
         for (
             int i = 0;
             i < 400 && outcome.Reason is RefusalReason.None or RefusalReason.NoLeader or RefusalReason.Overloaded;

@@ -32,7 +32,7 @@ internal static class Tampering
     {
         using KvReader reader = node.Replica.OpenReader()!;
         reader
-            .Read(new RangeQuery(KeyRange.From(default)) { Limit = 1 })
+            .Read(new RangeQuery(KvRange.From(default)) { Limit = 1 })
             .Visit(
                 (in KvItemSpan item) =>
                 {

@@ -84,7 +84,7 @@ internal sealed class TestCluster
         PutCommand.Encode(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
 
     /// <summary>Starts a write with the usual timeout.</summary>
-    public ValueTask<WriteOutcome> Write(TestNode node, string key, string value, int timeoutMs = WriteTimeoutMs) =>
+    public ValueTask<ProposalOutcome> Write(TestNode node, string key, string value, int timeoutMs = WriteTimeoutMs) =>
         node.Replica.WriteAsync(Put(key, value), NowMs + timeoutMs);
 
     /// <summary>Writes a key, and runs the cluster until the write is applied.</summary>

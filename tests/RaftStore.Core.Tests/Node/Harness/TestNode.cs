@@ -56,13 +56,13 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
 
     public LogWriter Log { get; private set; } = null!;
 
-    public NodeStatus Status => Replica.Status;
+    public ReplicaStatus Status => Replica.Status;
 
     /// <summary>The value of a key in this node's own state; null if it has none.</summary>
     public string? Get(string key)
     {
         KvView view = Replica.View!;
-        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item)
+        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out StoredItem item)
             ? Encoding.UTF8.GetString(item.Value.Span)
             : null;
     }

@@ -76,7 +76,7 @@ public sealed class LeaseExpirerTests
         Write(leader, new GrantLeaseCommand(1, request == "renew" ? ttlMs : 1000).Encode());
         Write(leader, new GrantLeaseCommand(2, 1000).Encode());
         StallFollowers(true);
-        ValueTask<WriteOutcome> response = Start(
+        ValueTask<ProposalOutcome> response = Start(
             leader,
             request switch
             {
@@ -99,7 +99,7 @@ public sealed class LeaseExpirerTests
         TestNode leader = _cluster.RunUntilLeader();
         TestNode follower = _cluster.Followers[0];
         Write(leader, new GrantLeaseCommand(1, 2000).Encode());
-        ValueTask<WriteOutcome> response = Start(follower, new RenewLeasesCommand([1]).Encode());
+        ValueTask<ProposalOutcome> response = Start(follower, new RenewLeasesCommand([1]).Encode());
         follower.Step();
         follower.IsPaused = true;
         _cluster.Run(3000);
@@ -132,7 +132,7 @@ public sealed class LeaseExpirerTests
         cluster.Elapse(3000);
         cluster.Run(100);
 
-        WriteOutcome renewed = cluster.Await(
+        ProposalOutcome renewed = cluster.Await(
             node.Replica.WriteAsync(new RenewLeasesCommand([1]).Encode(), cluster.NowMs + 1000)
         );
         Assert.Equal(KvStatus.Done, renewed.Result.Parts[0].Status);
@@ -146,7 +146,7 @@ public sealed class LeaseExpirerTests
     public void Leases_BusyCluster_EndAfterTheirTtlAndSoon(int syncMs, int maxLateMs)
     {
         TestNode leader = _cluster.RunUntilLeader();
-        Dictionary<long, Task<WriteOutcome>> waiting = [];
+        Dictionary<long, Task<ProposalOutcome>> waiting = [];
         Dictionary<long, long> respondedMs = [];
         int ended = 0;
         for (int id = 1; id <= 1200; id++)
@@ -215,7 +215,7 @@ public sealed class LeaseExpirerTests
     {
         TestNode old = _cluster.RunUntilLeader();
         StallFollowers(true);
-        ValueTask<WriteOutcome> response = Start(old, new GrantLeaseCommand(1, 20_000).Encode());
+        ValueTask<ProposalOutcome> response = Start(old, new GrantLeaseCommand(1, 20_000).Encode());
         _cluster.Run(3000);
         StallFollowers(false);
         _cluster.Await(response);
@@ -234,7 +234,7 @@ public sealed class LeaseExpirerTests
     private TestNode? Next(TestNode old) =>
         _cluster.Nodes.Find(node => node != old && node.Status.Role == Raft.RaftRole.Leader);
 
-    private ValueTask<WriteOutcome> Start(TestNode node, ReadOnlyMemory<byte> command) =>
+    private ValueTask<ProposalOutcome> Start(TestNode node, ReadOnlyMemory<byte> command) =>
         node.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs);
 
     private void Write(TestNode node, ReadOnlyMemory<byte> command) =>
@@ -252,7 +252,7 @@ public sealed class LeaseExpirerTests
 
     private void Grant(TestNode node, long ttlMs)
     {
-        WriteOutcome outcome = _cluster.Await(
+        ProposalOutcome outcome = _cluster.Await(
             node.Replica.WriteAsync(
                 new GrantLeaseCommand(0, ttlMs).Encode(),
                 _cluster.NowMs + TestCluster.WriteTimeoutMs

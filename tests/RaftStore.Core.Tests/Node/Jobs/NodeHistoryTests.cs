@@ -48,7 +48,7 @@ public sealed class NodeHistoryTests
         TestNode leader = cluster.RunUntilLeader();
         WriteMany(cluster, leader, 5_000);
         TestNode follower = cluster.Followers[0];
-        ValueTask<WriteOutcome> compact = leader.Replica.WriteAsync(
+        ValueTask<ProposalOutcome> compact = leader.Replica.WriteAsync(
             CompactCommand.Encode(5_001),
             cluster.NowMs + TestCluster.WriteTimeoutMs
         );
@@ -121,7 +121,7 @@ public sealed class NodeHistoryTests
     {
         for (int written = 0; written < count; written += 100)
         {
-            List<ValueTask<WriteOutcome>> writes =
+            List<ValueTask<ProposalOutcome>> writes =
             [
                 .. Enumerable.Range(written, 100).Select(_ => cluster.Write(node, "k", "123456789")),
             ];

@@ -12,7 +12,7 @@ public sealed class LeaderlessTimerTests
         TestNode cut = cluster.RunUntilLeader();
         cluster.Isolate(cut);
         cluster.Run(3000);
-        ValueTask<WriteOutcome> waiting = cluster.Write(cut, "a", "1", timeoutMs: 60_000);
+        ValueTask<ProposalOutcome> waiting = cluster.Write(cut, "a", "1", timeoutMs: 60_000);
         ValueTask<RefusalReason> reading = cut.Replica.ConfirmReadAsync(cluster.NowMs + 60_000);
         cluster.Run(4000);
 
@@ -22,7 +22,7 @@ public sealed class LeaderlessTimerTests
         );
         Assert.Equal(RefusalReason.NoLeader, cluster.Await(reading));
         long begun = cluster.NowMs;
-        WriteOutcome late = cluster.Await(cluster.Write(cut, "a", "2", timeoutMs: 60_000));
+        ProposalOutcome late = cluster.Await(cluster.Write(cut, "a", "2", timeoutMs: 60_000));
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.NoLeader), (late.Certainty, late.Reason));
         Assert.Equal(RefusalReason.NoLeader, cluster.Await(cut.Replica.ConfirmReadAsync(cluster.NowMs + 60_000)));
         Assert.InRange(cluster.NowMs - begun, 0, 40);

@@ -45,7 +45,7 @@ public sealed class QuorumLossRecoveryTests
         KvView view = state.Store.Current;
         Assert.Equal((31L, lastIndex), (view.Revision, view.AppliedIndex));
         Assert.InRange(state.CommittedRevision, 0, view.Revision);
-        Assert.True(view.TryGet("a"u8, 31, out KvItem item));
+        Assert.True(view.TryGet("a"u8, 31, out StoredItem item));
         Assert.Equal("30", Encoding.UTF8.GetString(item.Value.Span));
     }
 
@@ -56,7 +56,7 @@ public sealed class QuorumLossRecoveryTests
         TestNode leader = cluster.RunUntilLeader();
         cluster.Commit(leader, "a", "acknowledged");
         cluster.Isolate(leader);
-        ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "never acknowledged");
+        ValueTask<ProposalOutcome> write = cluster.Write(leader, "a", "never acknowledged");
         cluster.Run(200);
         Assert.False(write.IsCompleted);
         leader.Kill();

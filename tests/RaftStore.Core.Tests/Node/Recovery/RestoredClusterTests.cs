@@ -36,7 +36,7 @@ public sealed class RestoredClusterTests
         Assert.Equal(new EntryId(1020, 5), recovered.Start.Initial.Base);
         Assert.Equal(5, recovered.Found.HardState.Term);
         Assert.Empty(recovered.Start.Initial.Batches);
-        Assert.True(view.TryGet("a"u8, 1021, out KvItem item));
+        Assert.True(view.TryGet("a"u8, 1021, out StoredItem item));
         Assert.Equal(("20", 21L), (Encoding.UTF8.GetString(item.Value.Span), item.ModRevision));
     }
 

@@ -24,7 +24,7 @@ public sealed class HookTests
         observer.Applies.Clear();
         leader.IsDiskStalled = true;
 
-        ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(leader, "a", "1");
         cluster.Settle();
         cluster.Run(70);
         Assert.Empty(observer.Commits);
@@ -63,7 +63,7 @@ public sealed class HookTests
             cluster.Commit(leader, $"k{i}", "1");
         }
 
-        ReadOnlyMemory<byte> delete = Guards.As(ada.Number, DeleteRangeCommand.Encode(KeyRange.From(default)));
+        ReadOnlyMemory<byte> delete = Guards.As(ada.Number, DeleteRangeCommand.Encode(KvRange.From(default)));
         cluster.Await(leader.Replica.WriteAsync(delete, cluster.NowMs + 60_000));
 
         Assert.Equal((leader.Replica.View!.AppliedIndex, "ada"), Assert.Single(observer.SlowEntries));

@@ -50,7 +50,7 @@ public sealed class MemoryTests
 
         for (int i = 0; i < 40; i++)
         {
-            ValueTask<WriteOutcome> write = cluster.Write(node, "k", Value);
+            ValueTask<ProposalOutcome> write = cluster.Write(node, "k", Value);
             cluster.Run(1000);
             Assert.InRange(node.Replica.StoreMemoryBytes, 0, (4 << 20) + (2 * Value.Length));
             if (!write.IsCompleted)
@@ -84,7 +84,7 @@ public sealed class MemoryTests
         cluster.Run(100);
         Assert.Equal(0, node.Status.SnapshotIndex);
 
-        cluster.Await(node.Replica.WriteAsync(DeleteRangeCommand.Encode(KeyRange.From(default)), cluster.NowMs + 1000));
+        cluster.Await(node.Replica.WriteAsync(DeleteRangeCommand.Encode(KvRange.From(default)), cluster.NowMs + 1000));
         cluster.RunUntil(() => node.Status.SnapshotIndex > 0, "a snapshot is taken");
     }
 }

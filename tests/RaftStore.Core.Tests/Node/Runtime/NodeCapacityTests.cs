@@ -48,7 +48,9 @@ public sealed class NodeCapacityTests
 
         for (int i = 0; i < 150; i++)
         {
-            WriteOutcome outcome = cluster.Await(cluster.Write(cluster.Followers[0], $"k{i}", new string('x', 4000)));
+            ProposalOutcome outcome = cluster.Await(
+                cluster.Write(cluster.Followers[0], $"k{i}", new string('x', 4000))
+            );
             Assert.True(
                 outcome.Certainty == WriteCertainty.Applied
                     || outcome.Reason is RefusalReason.NoLeader or RefusalReason.Overloaded,
@@ -154,7 +156,7 @@ public sealed class NodeCapacityTests
         }
 
         Assert.InRange(count * 4000L, (freeMiB << 20) / 5, freeMiB << 20);
-        KeyRange oldest = new("k"u8.ToArray(), Encoding.ASCII.GetBytes($"k{count / 5:D4}"));
+        KvRange oldest = new("k"u8.ToArray(), Encoding.ASCII.GetBytes($"k{count / 5:D4}"));
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
         Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(node.Replica.View!.Revision)).Result.Status);
 
@@ -196,7 +198,7 @@ public sealed class NodeCapacityTests
             cluster.Run(isDone ? 20 : 1000);
         }
 
-        KeyRange oldest = new("k"u8.ToArray(), Encoding.ASCII.GetBytes($"k{count / 4:D4}"));
+        KvRange oldest = new("k"u8.ToArray(), Encoding.ASCII.GetBytes($"k{count / 4:D4}"));
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
         Assert.Equal(
             KvStatus.Done,
@@ -244,7 +246,9 @@ public sealed class NodeCapacityTests
 
         for (int i = 0; i < 4000; i++)
         {
-            WriteOutcome outcome = cluster.Await(cluster.Write(cluster.Leader, $"k{i % 200}", new string('x', 4000)));
+            ProposalOutcome outcome = cluster.Await(
+                cluster.Write(cluster.Leader, $"k{i % 200}", new string('x', 4000))
+            );
             Assert.True(outcome.Certainty == WriteCertainty.Applied, $"write {i}: {outcome}");
             cluster.Run(5);
         }
@@ -298,7 +302,7 @@ public sealed class NodeCapacityTests
 
         for (int i = 0; i < 1200; i++)
         {
-            WriteOutcome outcome = Do(cluster, put);
+            ProposalOutcome outcome = Do(cluster, put);
             Assert.True(
                 outcome is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done },
                 $"write {i}: {outcome}"
@@ -460,6 +464,6 @@ public sealed class NodeCapacityTests
         );
     }
 
-    private static WriteOutcome Do(TestCluster cluster, byte[] command) =>
+    private static ProposalOutcome Do(TestCluster cluster, byte[] command) =>
         cluster.Await(cluster.Leader.Replica.WriteAsync(command, cluster.NowMs + 5000));
 }

@@ -87,7 +87,7 @@ public sealed class NodeHangingDiskTests
         TestCluster cluster = new(1, NodeLimitsTests.WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
-        ValueTask<WriteOutcome>[] writes =
+        ValueTask<ProposalOutcome>[] writes =
         [
             .. Enumerable.Range(0, 10).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900))),
         ];

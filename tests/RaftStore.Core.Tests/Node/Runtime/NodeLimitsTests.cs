@@ -17,7 +17,7 @@ public sealed class NodeLimitsTests
         TestCluster cluster = new(1, options => With(options, maxWaiters: 10));
         TestNode node = cluster.RunUntilLeader();
 
-        List<ValueTask<WriteOutcome>> writes =
+        List<ValueTask<ProposalOutcome>> writes =
         [
             .. Enumerable.Range(0, 12).Select(i => cluster.Write(node, $"k{i}", "v")),
         ];
@@ -36,8 +36,8 @@ public sealed class NodeLimitsTests
         TestCluster cluster = new(1, options => With(options, maxInputBytes: 1000));
         TestNode node = cluster.RunUntilLeader();
 
-        ValueTask<WriteOutcome> first = cluster.Write(node, "a", new string('x', 800));
-        ValueTask<WriteOutcome> second = cluster.Write(node, "b", new string('x', 800));
+        ValueTask<ProposalOutcome> first = cluster.Write(node, "a", new string('x', 800));
+        ValueTask<ProposalOutcome> second = cluster.Write(node, "b", new string('x', 800));
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(second)));
         Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
@@ -64,13 +64,13 @@ public sealed class NodeLimitsTests
         TestNode leader = cluster.RunUntilLeader();
         IReadOnlyList<TestNode> followers = cluster.Followers;
         Assert.All(followers, follower => follower.IsDiskStalled = true);
-        List<ValueTask<WriteOutcome>> writes =
+        List<ValueTask<ProposalOutcome>> writes =
         [
             .. Enumerable.Range(0, 8).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900))),
         ];
         cluster.Settle();
 
-        List<ValueTask<WriteOutcome>> refused = [.. writes.Where(write => write.IsCompleted)];
+        List<ValueTask<ProposalOutcome>> refused = [.. writes.Where(write => write.IsCompleted)];
         Assert.Equal(4, refused.Count);
         Assert.All(refused, write =>
             Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write)))
@@ -91,7 +91,7 @@ public sealed class NodeLimitsTests
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
         int applied = 0;
-        WriteOutcome outcome;
+        ProposalOutcome outcome;
         while (
             (outcome = cluster.Await(cluster.Write(leader, "k", new string('x', 900)))).Certainty
                 == WriteCertainty.Applied
@@ -117,7 +117,7 @@ public sealed class NodeLimitsTests
         cluster.Run(500);
         cluster.Isolate(alone);
 
-        Task<WriteOutcome>[] writes =
+        Task<ProposalOutcome>[] writes =
         [
             .. Enumerable.Range(0, 12).Select(i => cluster.Write(alone, $"k{i}", new string('x', 900)).AsTask()),
         ];
@@ -161,7 +161,7 @@ public sealed class NodeLimitsTests
         TestCluster cluster = new(3, options => With(options, maxInputBytes: 1000));
         TestNode leader = cluster.RunUntilLeader();
         leader.IsPaused = true;
-        List<ValueTask<WriteOutcome>> writes =
+        List<ValueTask<ProposalOutcome>> writes =
         [
             .. cluster.Followers.Select(follower => cluster.Write(follower, "a", new string('x', 800))),
         ];
@@ -171,7 +171,7 @@ public sealed class NodeLimitsTests
         leader.IsPaused = false;
         cluster.Settle();
 
-        WriteOutcome[] outcomes = [.. writes.Select(TestCluster.Result)];
+        ProposalOutcome[] outcomes = [.. writes.Select(TestCluster.Result)];
         Assert.Single(outcomes, outcome => outcome.Certainty == WriteCertainty.Applied);
         Assert.Single(outcomes, outcome => Ends(outcome) == (WriteCertainty.NotApplied, RefusalReason.Overloaded));
         Assert.Equal(0, leader.Replica.Waiters);
@@ -283,13 +283,13 @@ public sealed class NodeLimitsTests
         node.Disk.CapacityBytes = node.Disk.UsedBytes;
 
         // Far more than fits, all in one iteration. What fits is written, and the log's thread never runs out of space.
-        List<ValueTask<WriteOutcome>> writes =
+        List<ValueTask<ProposalOutcome>> writes =
         [
             .. Enumerable.Range(0, 900).Select(i => cluster.Write(node, $"k{i}", new string('x', 4000))),
         ];
         cluster.Run(6000);
 
-        List<WriteOutcome> outcomes = [.. writes.Select(TestCluster.Result)];
+        List<ProposalOutcome> outcomes = [.. writes.Select(TestCluster.Result)];
         Assert.InRange(outcomes.Count(outcome => outcome.Certainty == WriteCertainty.Applied), 300, 450);
         Assert.All(outcomes.Where(outcome => outcome.Certainty != WriteCertainty.Applied), outcome =>
             Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(outcome))
@@ -304,7 +304,7 @@ public sealed class NodeLimitsTests
         TestNode node = cluster.RunUntilLeader();
 
         // Each iteration writes more than the mebibyte that the next segment gains meanwhile.
-        List<ValueTask<WriteOutcome>> writes =
+        List<ValueTask<ProposalOutcome>> writes =
         [
             .. Enumerable.Range(0, 60).Select(i => cluster.Write(node, $"k{i}", new string('x', 500_000))),
         ];
@@ -329,8 +329,8 @@ public sealed class NodeLimitsTests
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = node.Disk.UsedBytes + (1 << 20);
 
-        ValueTask<WriteOutcome> large = cluster.Write(node, "large", new string('x', 4 << 20));
-        ValueTask<WriteOutcome> small = cluster.Write(node, "small", "x");
+        ValueTask<ProposalOutcome> large = cluster.Write(node, "large", new string('x', 4 << 20));
+        ValueTask<ProposalOutcome> small = cluster.Write(node, "small", "x");
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(cluster.Await(large)));
         Assert.Contains(cluster.Await(small).Certainty, new[] { WriteCertainty.Applied, WriteCertainty.NotApplied });
@@ -366,7 +366,7 @@ public sealed class NodeLimitsTests
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
-        ValueTask<WriteOutcome> before = cluster.Write(leader, "a", "1");
+        ValueTask<ProposalOutcome> before = cluster.Write(leader, "a", "1");
 
         leader.Replica.BeginShutdown();
 
@@ -388,7 +388,7 @@ public sealed class NodeLimitsTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         leader.Replica.BeginShutdown();
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "1");
         cluster.Run(300);
         Assert.False(write.IsCompleted);
 
@@ -445,7 +445,7 @@ public sealed class NodeLimitsTests
         Assert.Equal(1, leader.Replica.Counters.FramesRefused);
     }
 
-    private static (WriteCertainty Certainty, RefusalReason Reason) Ends(WriteOutcome outcome) =>
+    private static (WriteCertainty Certainty, RefusalReason Reason) Ends(ProposalOutcome outcome) =>
         (outcome.Certainty, outcome.Reason);
 
     internal static NodeOptions WithFewUnappliedBytes(NodeOptions options) =>

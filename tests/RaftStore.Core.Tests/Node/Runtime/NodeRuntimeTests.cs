@@ -30,7 +30,7 @@ public sealed class NodeRuntimeTests
             Replica replica = cluster.Machines[client % 3].Replica;
             for (int i = 0; i < 50; i++)
             {
-                WriteOutcome outcome = await replica.WriteAsync(
+                ProposalOutcome outcome = await replica.WriteAsync(
                     TestCluster.Put($"c{client}", $"{i}"),
                     NodeClock.SystemMs + 30_000
                 );
@@ -40,7 +40,7 @@ public sealed class NodeRuntimeTests
                 Assert.Equal(RefusalReason.None, await replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
                 threads.TryAdd(Thread.CurrentThread.Name ?? "", true);
                 KvView view = replica.View!;
-                Assert.True(view.TryGet(Encoding.UTF8.GetBytes($"c{client}"), view.Revision, out KvItem item));
+                Assert.True(view.TryGet(Encoding.UTF8.GetBytes($"c{client}"), view.Revision, out StoredItem item));
                 Assert.Equal($"{i}", Encoding.UTF8.GetString(item.Value.Span));
             }
         }
@@ -100,14 +100,14 @@ public sealed class NodeRuntimeTests
         using ThreadedCluster cluster = new(3);
         ThreadedCluster.Machine lonely = cluster.Machines[0];
         lonely.Start();
-        Task<WriteOutcome> write = lonely
+        Task<ProposalOutcome> write = lonely
             .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Task<RefusalReason> read = lonely.Replica.ConfirmReadAsync(NodeClock.SystemMs + 60_000).AsTask();
 
         lonely.Runtime!.Stop(50);
 
-        WriteOutcome outcome = await write.WaitAsync(Limit);
+        ProposalOutcome outcome = await write.WaitAsync(Limit);
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.ShuttingDown), (outcome.Certainty, outcome.Reason));
         Assert.Equal(RefusalReason.ShuttingDown, await read.WaitAsync(Limit));
         Assert.Equal(
@@ -131,7 +131,7 @@ public sealed class NodeRuntimeTests
             other.Stop(0);
         }
 
-        Task<WriteOutcome> write = leader
+        Task<ProposalOutcome> write = leader
             .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Assert.True(
@@ -144,7 +144,7 @@ public sealed class NodeRuntimeTests
 
         leader.Runtime!.Stop(20);
 
-        WriteOutcome outcome = await write.WaitAsync(Limit);
+        ProposalOutcome outcome = await write.WaitAsync(Limit);
         Assert.Equal(
             (wasProposed ? WriteCertainty.Unknown : WriteCertainty.NotApplied, RefusalReason.ShuttingDown),
             (outcome.Certainty, outcome.Reason)
@@ -158,7 +158,7 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         machine.Disk.BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, 5, "input/output error");
 
-        Task<WriteOutcome> write = machine
+        Task<ProposalOutcome> write = machine
             .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
 
@@ -225,7 +225,7 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         machine.Runtime!.LogStallMs = 600_000;
 
-        Task<WriteOutcome> write = machine
+        Task<ProposalOutcome> write = machine
             .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
 
@@ -242,7 +242,7 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         machine.Runtime!.LogStallMs = 600_000;
         long before = machine.Replica.Status.DurableIndex;
-        Task<WriteOutcome> write = machine
+        Task<ProposalOutcome> write = machine
             .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Assert.Equal(RefusalReason.None, await machine.Replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
@@ -263,7 +263,7 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine machine = await cluster.LeaderAsync().WaitAsync(Limit);
         TaskCompletionSource syncsMayFinish = new();
         machine.Disk.BeforeSync = _ => syncsMayFinish.Task.Wait();
-        Task<WriteOutcome> write = machine
+        Task<ProposalOutcome> write = machine
             .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Assert.True(SpinWait.SpinUntil(() => machine.Replica.Counters.Proposals > 0, Limit));

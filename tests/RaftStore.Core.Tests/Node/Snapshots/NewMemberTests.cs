@@ -99,7 +99,7 @@ public sealed class NewMemberTests
         TestCluster cluster = Filled(out TestNode empty, bytesPerSecond: 256 << 10);
         cluster.Run(20_000);
         cluster.Leader.IsDiskStalled = isWriteWaiting;
-        ValueTask<WriteOutcome> write = cluster.Write(cluster.Leader, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(cluster.Leader, "a", "1");
         empty.Start();
         cluster.Heal();
 

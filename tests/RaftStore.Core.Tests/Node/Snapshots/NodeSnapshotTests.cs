@@ -304,7 +304,7 @@ public sealed class NodeSnapshotTests
         TestCluster cluster = new(3, Small, segmentBytes: 64 << 10);
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
-        ValueTask<WriteOutcome> write = cluster.Write(old, "mine", "1", timeoutMs: 120_000);
+        ValueTask<ProposalOutcome> write = cluster.Write(old, "mine", "1", timeoutMs: 120_000);
         cluster.RunUntilReplaced(old);
         Fill(cluster, cluster.Leader, 200);
 
@@ -433,7 +433,7 @@ public sealed class NodeSnapshotTests
     {
         for (int i = 0; i < count; i++)
         {
-            ValueTask<WriteOutcome> write = cluster.Write(node, $"{prefix}{i % keys}", ValueOf(i, valueBytes));
+            ValueTask<ProposalOutcome> write = cluster.Write(node, $"{prefix}{i % keys}", ValueOf(i, valueBytes));
             Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty);
         }
     }

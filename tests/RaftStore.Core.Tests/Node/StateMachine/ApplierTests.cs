@@ -23,7 +23,7 @@ public sealed class ApplierTests
         TestNode leader = cluster.RunUntilLeader();
         Fill(cluster, leader);
         long term = leader.Status.Term;
-        ValueTask<WriteOutcome>[] deletes =
+        ValueTask<ProposalOutcome>[] deletes =
         [
             .. Enumerable.Range(0, Groups).Select(group => Delete(cluster, leader, group)),
         ];
@@ -56,9 +56,9 @@ public sealed class ApplierTests
         // 10,000 keys take half a second, in slices of 5 to 8 ms.
         Assert.InRange(passes, 60, 110);
         Assert.True(heartbeats >= 8, $"{heartbeats} heartbeats in {passes} passes");
-        foreach (ValueTask<WriteOutcome> delete in deletes)
+        foreach (ValueTask<ProposalOutcome> delete in deletes)
         {
-            WriteOutcome outcome = TestCluster.Result(delete);
+            ProposalOutcome outcome = TestCluster.Result(delete);
             Assert.Equal((WriteCertainty.Applied, KeysOfGroup), (outcome.Certainty, outcome.Result.Deleted));
         }
 
@@ -75,7 +75,7 @@ public sealed class ApplierTests
         TestCluster cluster = new(1, usPerStep: UsPerStep);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node);
-        ValueTask<WriteOutcome>[] deletes =
+        ValueTask<ProposalOutcome>[] deletes =
         [
             .. Enumerable.Range(0, Groups).Select(group => Delete(cluster, node, group)),
         ];
@@ -97,8 +97,8 @@ public sealed class ApplierTests
         Fill(cluster, node);
 
         // One batch: the put comes before the range delete, and becomes visible together with it.
-        ValueTask<WriteOutcome> put = cluster.Write(node, "a", "v", timeoutMs: 20);
-        ValueTask<WriteOutcome> delete = Delete(cluster, node, group: 0);
+        ValueTask<ProposalOutcome> put = cluster.Write(node, "a", "v", timeoutMs: 20);
+        ValueTask<ProposalOutcome> delete = Delete(cluster, node, group: 0);
         long before = node.Replica.Store!.Steps;
         while (node.Replica.Store!.Steps == before)
         {
@@ -145,7 +145,7 @@ public sealed class ApplierTests
         for (int round = 0; round < 20; round++)
         {
             slow.IsPaused = true;
-            ValueTask<WriteOutcome>[] writes =
+            ValueTask<ProposalOutcome>[] writes =
             [
                 .. Enumerable.Range(0, 5).Select(i => cluster.Write(leader, $"k{i}", new string('x', 1_000))),
             ];
@@ -165,7 +165,7 @@ public sealed class ApplierTests
 
     private static void Fill(TestCluster cluster, TestNode node)
     {
-        List<ValueTask<WriteOutcome>> puts =
+        List<ValueTask<ProposalOutcome>> puts =
         [
             .. Enumerable
                 .Range(0, Groups * KeysOfGroup)
@@ -176,9 +176,9 @@ public sealed class ApplierTests
         Assert.All(cluster.Nodes, one => Assert.Equal(Groups * KeysOfGroup, one.Replica.View!.KeyCount));
     }
 
-    private static ValueTask<WriteOutcome> Delete(TestCluster cluster, TestNode node, int group) =>
+    private static ValueTask<ProposalOutcome> Delete(TestCluster cluster, TestNode node, int group) =>
         node.Replica.WriteAsync(
-            DeleteRangeCommand.Encode(KeyRange.Prefix(Encoding.ASCII.GetBytes($"{group}/"))),
+            DeleteRangeCommand.Encode(KvRange.Prefix(Encoding.ASCII.GetBytes($"{group}/"))),
             cluster.NowMs + TestCluster.WriteTimeoutMs
         );
 }

@@ -14,7 +14,10 @@ public sealed class FailoverTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode[] followers = [.. cluster.Followers];
         leader.IsPaused = true;
-        ValueTask<WriteOutcome>[] writes = [.. followers.Select(node => cluster.Write(node, $"from {node.Id}", "v"))];
+        ValueTask<ProposalOutcome>[] writes =
+        [
+            .. followers.Select(node => cluster.Write(node, $"from {node.Id}", "v")),
+        ];
         ValueTask<RefusalReason>[] reads = [.. followers.Select(node => cluster.Read(node))];
         cluster.Settle();
 
@@ -39,7 +42,7 @@ public sealed class FailoverTests
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (from, to, _, frame) =>
             from != leader.Id || (frame[12] == (byte)FrameKind.AppendEntries && (reachedItsOrigin || to != origin.Id));
-        ValueTask<WriteOutcome> write = cluster.Write(origin, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(origin, "a", "1");
         cluster.Settle();
         Assert.False(write.IsCompleted);
 
@@ -57,7 +60,7 @@ public sealed class FailoverTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (from, _, _, frame) => from != leader.Id || frame[12] == (byte)FrameKind.AppendEntries;
-        ValueTask<WriteOutcome> write = cluster.Write(origin, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(origin, "a", "1");
         cluster.Settle();
 
         Kill(cluster, leader);
@@ -87,7 +90,7 @@ public sealed class FailoverTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (_, to, _, _) => to != origin.Id;
-        ValueTask<WriteOutcome> write = origin.Replica.WriteAsync(
+        ValueTask<ProposalOutcome> write = origin.Replica.WriteAsync(
             TestCluster.Put("a", "1"),
             cluster.NowMs + 60_000,
             waitsForLeader: true
@@ -114,9 +117,9 @@ public sealed class FailoverTests
         TestCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
-        ValueTask<WriteOutcome> first = Settled(cluster, cluster.Write(old, "a", "1", timeoutMs: 30_000));
-        ValueTask<WriteOutcome> abandoned = Settled(cluster, cluster.Write(old, "b", "1", timeoutMs: 100));
-        ValueTask<WriteOutcome> last = Settled(cluster, cluster.Write(old, "c", "1", timeoutMs: 30_000));
+        ValueTask<ProposalOutcome> first = Settled(cluster, cluster.Write(old, "a", "1", timeoutMs: 30_000));
+        ValueTask<ProposalOutcome> abandoned = Settled(cluster, cluster.Write(old, "b", "1", timeoutMs: 100));
+        ValueTask<ProposalOutcome> last = Settled(cluster, cluster.Write(old, "c", "1", timeoutMs: 30_000));
         cluster.RunUntilReplaced(old);
 
         cluster.Heal();
@@ -157,12 +160,12 @@ public sealed class FailoverTests
         cluster.Settle();
     }
 
-    private static ValueTask<WriteOutcome> Settled(TestCluster cluster, ValueTask<WriteOutcome> write)
+    private static ValueTask<ProposalOutcome> Settled(TestCluster cluster, ValueTask<ProposalOutcome> write)
     {
         cluster.Settle();
         return write;
     }
 
-    private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(WriteOutcome outcome) =>
+    private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(ProposalOutcome outcome) =>
         (outcome.Certainty, outcome.Result.Version);
 }

@@ -20,7 +20,7 @@ public sealed class LostResponseTests
         Lose(cluster, FrameKind.ForwardResponse);
 
         // More than fit into one request.
-        ValueTask<WriteOutcome>[] writes =
+        ValueTask<ProposalOutcome>[] writes =
         [
             .. Enumerable.Range(0, 500).Select(i => cluster.Write(follower, $"k{i}", "v")),
         ];
@@ -44,7 +44,7 @@ public sealed class LostResponseTests
             .Encode()
             .ToArray();
 
-        ValueTask<WriteOutcome>[] writes =
+        ValueTask<ProposalOutcome>[] writes =
         [
             .. Enumerable
                 .Range(0, 200)
@@ -78,7 +78,7 @@ public sealed class LostResponseTests
             return !isHeld;
         };
 
-        ValueTask<WriteOutcome> write = follower.Replica.WriteAsync(
+        ValueTask<ProposalOutcome> write = follower.Replica.WriteAsync(
             PutCommand.Encode("a"u8, "v"u8, wantsPrevious: true),
             cluster.NowMs + TestCluster.WriteTimeoutMs
         );
@@ -96,7 +96,7 @@ public sealed class LostResponseTests
         (_, TestNode follower) = Elect(cluster);
         Lose(cluster, FrameKind.ForwardResponse);
 
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "v");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "v");
         cluster.Run(SoonMs);
 
         Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(write));
@@ -115,7 +115,7 @@ public sealed class LostResponseTests
             return !isFirst;
         };
 
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "v");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "v");
         cluster.Run(SoonMs);
         Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(write));
 
@@ -132,10 +132,10 @@ public sealed class LostResponseTests
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Filter = (from, to, _, _) => from != leader.Id || to != follower.Id;
 
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "v", timeoutMs: 600_000);
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "v", timeoutMs: 600_000);
         cluster.Run(3_000);
 
-        WriteOutcome outcome = TestCluster.Result(write);
+        ProposalOutcome outcome = TestCluster.Result(write);
         Assert.Equal((WriteCertainty.Unknown, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
         Assert.Equal("v", leader.Get("a"));
     }
@@ -148,7 +148,7 @@ public sealed class LostResponseTests
         TestNode other = cluster.Followers.Single(node => node != follower);
         (follower.IsDiskStalled, other.IsDiskStalled) = (true, true);
 
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "v");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "v");
         cluster.Run(700);
         Assert.False(write.IsCompleted);
 
@@ -166,9 +166,9 @@ public sealed class LostResponseTests
     private static void Lose(TestCluster cluster, FrameKind kind) =>
         cluster.Filter = (_, _, _, frame) => frame[12] != (byte)kind;
 
-    private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(ValueTask<WriteOutcome> write)
+    private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(ValueTask<ProposalOutcome> write)
     {
-        WriteOutcome outcome = TestCluster.Result(write);
+        ProposalOutcome outcome = TestCluster.Result(write);
         return (outcome.Certainty, outcome.Result.Version);
     }
 }

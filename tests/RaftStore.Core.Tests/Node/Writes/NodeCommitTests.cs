@@ -14,7 +14,7 @@ public sealed class NodeCommitTests
     public void Write_Alone_IsAppliedEverywhereBeforeTheNextHeartbeat()
     {
         TestCluster cluster = new(3);
-        ValueTask<WriteOutcome> write = cluster.Write(cluster.RunUntilLeader(), "k", "v");
+        ValueTask<ProposalOutcome> write = cluster.Write(cluster.RunUntilLeader(), "k", "v");
 
         cluster.Settle();
 
@@ -29,7 +29,7 @@ public sealed class NodeCommitTests
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, _, _, frame) => frame[12] != Heartbeat;
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "k", "v");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "k", "v");
 
         cluster.Settle();
 
@@ -49,7 +49,7 @@ public sealed class NodeCommitTests
             return true;
         };
 
-        ValueTask<WriteOutcome> write = cluster.Write(cluster.Followers[0], "k", "v");
+        ValueTask<ProposalOutcome> write = cluster.Write(cluster.Followers[0], "k", "v");
         cluster.Settle();
 
         Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty);
@@ -65,7 +65,7 @@ public sealed class NodeCommitTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, to, _, frame) => to != follower.Id || frame[12] != AppendEntries;
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "k", "v");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "k", "v");
 
         cluster.Run(lacksMs);
         Assert.Equal(("v", certainty == WriteCertainty.Unknown), (leader.Get("k"), write.IsCompleted));

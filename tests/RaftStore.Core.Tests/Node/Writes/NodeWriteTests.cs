@@ -15,7 +15,7 @@ public sealed class NodeWriteTests
         TestNode node = cluster.RunUntilLeader();
         node.IsDiskStalled = true;
 
-        ValueTask<WriteOutcome> write = cluster.Write(node, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(node, "a", "1");
         cluster.Run(200);
         Assert.False(write.IsCompleted);
         Assert.Null(node.Get("a"));
@@ -35,7 +35,7 @@ public sealed class NodeWriteTests
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
 
-        WriteOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1"));
+        ProposalOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1"));
         cluster.Run(200);
 
         Assert.Equal(WriteCertainty.Applied, outcome.Certainty);
@@ -50,7 +50,7 @@ public sealed class NodeWriteTests
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
 
-        WriteOutcome outcome = cluster.Await(cluster.Write(follower, "a", "1"));
+        ProposalOutcome outcome = cluster.Await(cluster.Write(follower, "a", "1"));
 
         Assert.Equal((WriteCertainty.Applied, 2L), (outcome.Certainty, outcome.Result.Revision));
         Assert.Equal(1, follower.Replica.Counters.ForwardedWrites);
@@ -72,7 +72,7 @@ public sealed class NodeWriteTests
             return true;
         };
 
-        List<ValueTask<WriteOutcome>> writes =
+        List<ValueTask<ProposalOutcome>> writes =
         [
             .. Enumerable.Range(0, 100).Select(i => cluster.Write(follower, $"k{i}", "v")),
         ];
@@ -91,7 +91,7 @@ public sealed class NodeWriteTests
         string large = new('x', 1 << 20);
 
         cluster.Commit(follower, "a", large);
-        ValueTask<WriteOutcome> second = follower.Replica.WriteAsync(
+        ValueTask<ProposalOutcome> second = follower.Replica.WriteAsync(
             PutCommand.Encode("a"u8, "2"u8, default, wantsPrevious: true),
             cluster.NowMs + 5000
         );
@@ -103,7 +103,7 @@ public sealed class NodeWriteTests
     {
         TestCluster cluster = new(3);
 
-        ValueTask<WriteOutcome> write = cluster.Write(cluster[1], "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(cluster[1], "a", "1");
         cluster.Settle();
         Assert.False(write.IsCompleted);
 
@@ -122,7 +122,7 @@ public sealed class NodeWriteTests
 
         cluster.Run(3000);
         long begun = cluster.NowMs;
-        WriteOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1", timeoutMs: 700));
+        ProposalOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1", timeoutMs: 700));
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.NoLeader), (outcome.Certainty, outcome.Reason));
         Assert.InRange(cluster.NowMs - begun, 700, 740);
@@ -134,7 +134,7 @@ public sealed class NodeWriteTests
         TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
 
-        WriteOutcome outcome = cluster.Await(cluster.Write(node, "a", "1", timeoutMs: 0));
+        ProposalOutcome outcome = cluster.Await(cluster.Write(node, "a", "1", timeoutMs: 0));
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
         cluster.Run(100);
@@ -148,7 +148,7 @@ public sealed class NodeWriteTests
         TestNode leader = cluster.RunUntilLeader();
         cluster.Isolate(leader);
 
-        WriteOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1", timeoutMs: 500));
+        ProposalOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1", timeoutMs: 500));
 
         Assert.Equal((WriteCertainty.Unknown, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
         Assert.Equal(0, leader.Replica.Waiters);
@@ -160,7 +160,7 @@ public sealed class NodeWriteTests
         TestCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
-        ValueTask<WriteOutcome> write = cluster.Write(old, "a", "lost and found", timeoutMs: 30_000);
+        ValueTask<ProposalOutcome> write = cluster.Write(old, "a", "lost and found", timeoutMs: 30_000);
         cluster.Settle();
         Assert.Equal(1, old.Replica.Counters.Proposals);
 
@@ -170,7 +170,7 @@ public sealed class NodeWriteTests
         cluster.Heal();
 
         // Its entry is replaced by one of the new term, so the write goes to the new leader and is applied once.
-        WriteOutcome outcome = cluster.Await(write);
+        ProposalOutcome outcome = cluster.Await(write);
         cluster.Run(300);
         Assert.Equal(WriteCertainty.Applied, outcome.Certainty);
         Assert.Equal(1, outcome.Result.Version);
@@ -187,7 +187,7 @@ public sealed class NodeWriteTests
 
         // The old leader and the origin are cut off together, then healed together.
         cluster.Filter = (from, to, _, _) => (from == old.Id || from == origin.Id) == (to == old.Id || to == origin.Id);
-        ValueTask<WriteOutcome> write = cluster.Write(origin, "a", "1", timeoutMs: 60_000);
+        ValueTask<ProposalOutcome> write = cluster.Write(origin, "a", "1", timeoutMs: 60_000);
         cluster.Settle();
         Assert.Equal(1, old.Replica.Counters.ForwardedWritesServed);
         cluster.RunUntil(
@@ -197,7 +197,7 @@ public sealed class NodeWriteTests
         cluster.Commit(majority.Single(node => node.Status.Role == RaftRole.Leader), "b", "2");
         cluster.Filter = null;
 
-        WriteOutcome outcome = cluster.Await(write);
+        ProposalOutcome outcome = cluster.Await(write);
 
         Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
     }
@@ -211,12 +211,12 @@ public sealed class NodeWriteTests
         // Its entry reaches everybody, but no acknowledgement returns, so the leader steps down with the entry in every
         // log.
         cluster.Filter = (_, to, channel, frame) => to != old.Id || channel != PeerChannel.Control;
-        ValueTask<WriteOutcome> write = cluster.Write(old, "a", "1", timeoutMs: 60_000);
+        ValueTask<ProposalOutcome> write = cluster.Write(old, "a", "1", timeoutMs: 60_000);
         cluster.RunUntil(() => old.Status.Role != RaftRole.Leader, "stepping down");
         Assert.False(write.IsCompleted);
         cluster.Filter = null;
 
-        WriteOutcome outcome = cluster.Await(write);
+        ProposalOutcome outcome = cluster.Await(write);
         Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
     }
 
@@ -227,12 +227,12 @@ public sealed class NodeWriteTests
         TestNode hung = cluster.RunUntilLeader();
         TestNode[] others = [.. cluster.Followers];
         hung.IsPaused = true;
-        ValueTask<WriteOutcome> write = cluster.Write(others[0], "a", "1", timeoutMs: 600_000);
+        ValueTask<ProposalOutcome> write = cluster.Write(others[0], "a", "1", timeoutMs: 600_000);
         cluster.RunUntil(() => others.Any(node => node.Status.Role == RaftRole.Leader), "the next leader");
 
         cluster.Run(100);
 
-        WriteOutcome outcome = TestCluster.Result(write);
+        ProposalOutcome outcome = TestCluster.Result(write);
         Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
         hung.IsPaused = false;
         cluster.Run(500);
@@ -246,14 +246,14 @@ public sealed class NodeWriteTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, _, _, frame) => frame[12] != 32;
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "1");
         cluster.Run(100);
         Assert.False(write.IsCompleted);
 
         follower.Replica.PeerLost(leader.Id, PeerChannel.Bulk);
         cluster.Filter = null;
 
-        WriteOutcome outcome = cluster.Await(write);
+        ProposalOutcome outcome = cluster.Await(write);
         Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
     }
 
@@ -264,11 +264,11 @@ public sealed class NodeWriteTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         leader.IsPaused = true;
-        ValueTask<WriteOutcome> first = cluster.Write(follower, "a", "1");
+        ValueTask<ProposalOutcome> first = cluster.Write(follower, "a", "1");
         cluster.Settle();
         leader.IsPaused = false;
         leader.Kill();
-        ValueTask<WriteOutcome> second = cluster.Write(follower, "b", "2");
+        ValueTask<ProposalOutcome> second = cluster.Write(follower, "b", "2");
         cluster.Settle();
 
         Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
@@ -354,7 +354,7 @@ public sealed class NodeWriteTests
 
         // The leader appends it, reaches nobody, hears from nobody, and steps down. Then another copy of the request
         // arrives.
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "1", timeoutMs: 60_000);
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "1", timeoutMs: 60_000);
         cluster.RunUntil(() => leader.Replica.Counters.ForwardedWritesServed == 1, "the entry in the leader's log");
         cluster.RunUntil(() => leader.Status.Role != RaftRole.Leader, "stepping down");
         cluster.Filter = (_, _, _, frame) => frame[12] is not (1 or 3);
@@ -363,7 +363,7 @@ public sealed class NodeWriteTests
         cluster.Filter = (from, _, _, frame) => frame[12] is not (1 or 3) || from == leader.Id;
 
         // The old leader has the longest log, so it is elected again, and the entry commits once.
-        WriteOutcome outcome = cluster.Await(write);
+        ProposalOutcome outcome = cluster.Await(write);
         cluster.Run(500);
         Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
         Assert.Equal(2, leader.Replica.View!.Revision);
@@ -376,7 +376,7 @@ public sealed class NodeWriteTests
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Isolate(follower);
-        ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "1");
         cluster.Run(300);
         Assert.False(write.IsCompleted);
         Assert.Equal(0, follower.Replica.Counters.ForwardedWrites);

@@ -24,7 +24,7 @@ public sealed class SilentLeaderTests
             IReadOnlyList<TestNode> followers = cluster.Followers;
             long term = leader.Status.Term;
             leader.IsPaused = true;
-            ValueTask<WriteOutcome>[] writes =
+            ValueTask<ProposalOutcome>[] writes =
             [
                 .. followers.Select(node => cluster.Write(node, $"{round} from {node.Id}", "v")),
             ];
@@ -137,7 +137,7 @@ public sealed class SilentLeaderTests
         for (int i = 0; i < 2; i++)
         {
             cluster.Nodes.ForEach(node => node.IsDiskStalled = true);
-            ValueTask<WriteOutcome> write = cluster.Write(cluster.Leader, "a", "1");
+            ValueTask<ProposalOutcome> write = cluster.Write(cluster.Leader, "a", "1");
             cluster.Run(200);
             cluster.Nodes.ForEach(node => node.IsDiskStalled = false);
             cluster.Await(write);
@@ -160,7 +160,7 @@ public sealed class SilentLeaderTests
 
         candidate.IsDiskStalled = true;
         Pause(cluster, 300, [leader]);
-        ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(leader, "a", "1");
         cluster.Run(400);
         candidate.IsDiskStalled = false;
         cluster.Run(50);
@@ -181,7 +181,7 @@ public sealed class SilentLeaderTests
 
         cluster.Filter = (_, _, _, frame) => frame[12] != (byte)FrameKind.PreVoteResponse;
         Pause(cluster, 300, [leader]);
-        ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "1");
+        ValueTask<ProposalOutcome> write = cluster.Write(leader, "a", "1");
         cluster.Run(400);
 
         Assert.All(cluster.Nodes, node => Assert.Equal(leader.Id, node.Status.Leader));

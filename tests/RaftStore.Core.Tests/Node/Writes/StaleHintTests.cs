@@ -64,7 +64,7 @@ public sealed class StaleHintTests
         };
         leader.Replica.BeginShutdown();
 
-        WriteOutcome outcome = cluster.Await(cluster.Write(follower, "a", "1", timeoutMs: 2000));
+        ProposalOutcome outcome = cluster.Await(cluster.Write(follower, "a", "1", timeoutMs: 2000));
 
         Assert.Equal(WriteCertainty.NotApplied, outcome.Certainty);
         Assert.InRange(asked, 2, 2000 / 40);

@@ -66,7 +66,7 @@ internal sealed class FaultyStore : IDisposable
 
     private static string Tag(long revision) => $"\"{revision}\"";
 
-    private static string ToJson(KvItem item) =>
+    private static string ToJson(StoredItem item) =>
         $$"""{"key":"{{Convert.ToBase64String(item.Key.Span)}}","value":"{{Convert.ToBase64String(item.Value.Span)}}","""
         + $$"""
             "createRevision":{{item.CreateRevision}},"modRevision":{{item.ModRevision}},"version":{{item.Version}}}
@@ -112,8 +112,8 @@ internal sealed class FaultyStore : IDisposable
     private Reply Many(ScriptedRequest request, NameValueCollection query)
     {
         byte[] start = Bytes(query["start"] ?? query["prefix"] ?? "");
-        KeyRange range = query["end"] is { } end ? KeyRange.Between(start, Bytes(end)) : KeyRange.Prefix(start);
-        KvItem[] found = [.. _store.Keys.Values.Where(item => range.Contains(item.Key.Span))];
+        KvRange range = query["end"] is { } end ? KvRange.Between(start, Bytes(end)) : KvRange.Prefix(start);
+        StoredItem[] found = [.. _store.Keys.Values.Where(item => range.Contains(item.Key.Span))];
         if (request.Method == "DELETE")
         {
             _store.Apply(new DeleteRangeCommand(range).Encode());
@@ -148,13 +148,13 @@ internal sealed class FaultyStore : IDisposable
 
     private IEnumerable<string> ChangesAt(long revision)
     {
-        Dictionary<string, KvItem> after = _store.At(revision);
-        foreach (KvItem item in after.Values.Where(item => item.ModRevision == revision))
+        Dictionary<string, StoredItem> after = _store.At(revision);
+        foreach (StoredItem item in after.Values.Where(item => item.ModRevision == revision))
         {
             yield return $$"""{"type":"put","item":{{ToJson(item)}}}""";
         }
 
-        foreach (KvItem item in _store.At(revision - 1).Values.Where(item => !after.ContainsKey(Text(item.Key))))
+        foreach (StoredItem item in _store.At(revision - 1).Values.Where(item => !after.ContainsKey(Text(item.Key))))
         {
             yield return $$"""{"type":"delete","item":{{ToJson(item with { Value = default, ModRevision = revision })}}}""";
         }
@@ -166,7 +166,7 @@ internal sealed class FaultyStore : IDisposable
         JsonElement compare = json.GetProperty("compare")[0];
         string key = Text(compare.GetProperty("key").GetBytesFromBase64());
         JsonElement wanted = compare.GetProperty("value");
-        bool exists = _store.Keys.TryGetValue(key, out KvItem held);
+        bool exists = _store.Keys.TryGetValue(key, out StoredItem held);
         if (
             wanted.ValueKind == JsonValueKind.Number
                 ? wanted.GetInt64() != held.ModRevision
@@ -186,12 +186,12 @@ internal sealed class FaultyStore : IDisposable
 
     private Reply Get(string key)
     {
-        if (!_store.Keys.TryGetValue(key, out KvItem held))
+        if (!_store.Keys.TryGetValue(key, out StoredItem held))
         {
             return Reply.Json(404, "{}", RevisionHeader);
         }
 
-        if (_store.At(held.ModRevision - 1).TryGetValue(key, out KvItem before) && _lies(++_reads))
+        if (_store.At(held.ModRevision - 1).TryGetValue(key, out StoredItem before) && _lies(++_reads))
         {
             held = before;
         }
@@ -201,7 +201,7 @@ internal sealed class FaultyStore : IDisposable
 
     private Reply Change(ScriptedRequest request, string key)
     {
-        bool exists = _store.Keys.TryGetValue(key, out KvItem held);
+        bool exists = _store.Keys.TryGetValue(key, out StoredItem held);
         bool mustNotExist = request.Headers.TryGetValue("If-None-Match", out _);
         bool mismatches =
             request.Headers.TryGetValue("If-Match", out string? tag)
@@ -217,7 +217,7 @@ internal sealed class FaultyStore : IDisposable
             return Reply.Json(200, $$"""{"revision":{{_store.Revision}},"version":{{_store.Keys[key].Version}}}""");
         }
 
-        _store.Apply(new DeleteRangeCommand(KeyRange.Only(Bytes(key))).Encode());
+        _store.Apply(new DeleteRangeCommand(KvRange.Only(Bytes(key))).Encode());
         return Reply.Json(200, $$"""{"revision":{{_store.Revision}},"deleted":{{(exists ? 1 : 0)}}}""");
     }
 

@@ -11,18 +11,18 @@ namespace RaftStore.Kvctl.Tests.Fakes;
 internal sealed class RecordedStore : IDisposable
 {
     private readonly KvStore _store = new();
-    private readonly Dictionary<long, Dictionary<string, KvItem>> _history = new() { [1] = [] };
+    private readonly Dictionary<long, Dictionary<string, StoredItem>> _history = new() { [1] = [] };
 
     public long Revision => _store.Current.Revision;
 
-    public Dictionary<string, KvItem> Keys => At(Revision);
+    public Dictionary<string, StoredItem> Keys => At(Revision);
 
     public static byte[] Bytes(string text) => Encoding.Latin1.GetBytes(text);
 
     public static string Text(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);
 
     /// <summary>The keys at a revision.</summary>
-    public Dictionary<string, KvItem> At(long revision) => _history[revision];
+    public Dictionary<string, StoredItem> At(long revision) => _history[revision];
 
     public void Apply(ReadOnlyMemory<byte> command)
     {
@@ -32,7 +32,7 @@ internal sealed class RecordedStore : IDisposable
         {
             using KvReader reader = _store.Current.OpenReader();
             _history[Revision] = reader
-                .Read(new RangeQuery(KeyRange.From(default)))
+                .Read(new RangeQuery(KvRange.From(default)))
                 .Items()
                 .ToDictionary(
                     item => Text(item.Key),

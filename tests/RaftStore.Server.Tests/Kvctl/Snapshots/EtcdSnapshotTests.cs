@@ -184,8 +184,8 @@ public sealed class EtcdSnapshotTests : IDisposable
         using KvStore store = new();
         KeyPermission[] permissions =
         [
-            new(KeyRange.From(default), KeyAccess.Read),
-            new(KeyRange.Between("b"u8.ToArray(), new byte[1]), KeyAccess.Write),
+            new(KvRange.From(default), KeyAccess.Read),
+            new(KvRange.Between("b"u8.ToArray(), new byte[1]), KeyAccess.Write),
         ];
         Apply(
             store,

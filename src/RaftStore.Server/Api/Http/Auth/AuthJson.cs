@@ -120,14 +120,14 @@ internal static class AuthJson
 
     private static RolePermission ToRolePermission(KeyPermission permission)
     {
-        KeyRange keys = permission.Keys;
+        KvRange keys = permission.Keys;
         string access = AccessNames[(int)permission.Access];
         (string? start, string? start64) = JsonBody.TextOrBase64(keys.Start.Span);
         (string? end, string? end64) = keys.End is { } last ? JsonBody.TextOrBase64(last.Span) : default;
         return keys switch
         {
-            _ when keys.IsSameAs(KeyRange.Only(keys.Start)) => new(Key: start, Key64: start64) { Access = access },
-            _ when keys.IsSameAs(KeyRange.Prefix(keys.Start)) => new(Prefix: start, Prefix64: start64)
+            _ when keys.IsSameAs(KvRange.Only(keys.Start)) => new(Key: start, Key64: start64) { Access = access },
+            _ when keys.IsSameAs(KvRange.Prefix(keys.Start)) => new(Prefix: start, Prefix64: start64)
             {
                 Access = access,
             },
@@ -145,12 +145,12 @@ internal static class AuthJson
             Decode(json.Start, json.Start64),
             Decode(json.End, json.End64)
         );
-        KeyRange? keys = bounds switch
+        KvRange? keys = bounds switch
         {
-            ({ Length: > 0 } key, null, null, null) => KeyRange.Only(key),
-            (null, { } prefix, null, null) => KeyRange.Prefix(prefix),
-            (null, null, { } start, null) => KeyRange.From(start),
-            (null, null, var start, { } end) => KeyRange.Between(start, end),
+            ({ Length: > 0 } key, null, null, null) => KvRange.Only(key),
+            (null, { } prefix, null, null) => KvRange.Prefix(prefix),
+            (null, null, { } start, null) => KvRange.From(start),
+            (null, null, var start, { } end) => KvRange.Between(start, end),
             _ => null,
         };
         int access = Array.IndexOf(AccessNames, json.Access);

@@ -70,7 +70,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
             return default;
         }
 
-        KvItem[] items = new KvItem[keys.Count];
+        StoredItem[] items = new StoredItem[keys.Count];
         long revision;
         using (ReadOutcome read = await store.ScanAsync(request.Call, default))
         {
@@ -113,7 +113,12 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
 
     /// <param name="items">Receives the items. A key that does not exist has version 0.</param>
     /// <returns>False if a value is too long.</returns>
-    private static bool TryRead(KvReader reader, List<ReadOnlyMemory<byte>> keys, KvItem[] items, out long heldBytes)
+    private static bool TryRead(
+        KvReader reader,
+        List<ReadOnlyMemory<byte>> keys,
+        StoredItem[] items,
+        out long heldBytes
+    )
     {
         heldBytes = 0;
         for (int i = 0; i < keys.Count; i++)
@@ -129,7 +134,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
         return true;
     }
 
-    private static async ValueTask WriteAsync(HttpResponse response, long revision, KvItem[] items)
+    private static async ValueTask WriteAsync(HttpResponse response, long revision, StoredItem[] items)
     {
         response.ContentType = MediaTypes.Json;
         ArrayBufferWriter<byte> json = new(2 * BufferBytes);

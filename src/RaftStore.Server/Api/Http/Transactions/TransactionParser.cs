@@ -92,7 +92,7 @@ internal sealed class TransactionParser(bool isUtf8)
     {
         var target = (KvCompareTarget)IndexOf(Targets, json.Target, "target");
         var how = (KvCompareOperator)IndexOf(Operators, json.Op, "op");
-        KeyRange keys = ToRange(json, "A comparison");
+        KvRange keys = ToRange(json, "A comparison");
         string? text = json.Value.ValueKind == JsonValueKind.String ? json.Value.GetString() : null;
         KvCompare compare = (target, json.Value.ValueKind) switch
         {
@@ -144,7 +144,7 @@ internal sealed class TransactionParser(bool isUtf8)
                     );
                     break;
                 case (null, { } delete, null, null):
-                    KeyRange keys = ToRange(delete, "A delete");
+                    KvRange keys = ToRange(delete, "A delete");
                     operations.Delete(
                         keys is { Start.IsEmpty: true, End: null or { IsEmpty: true } }
                             ? throw Invalid("To delete a range, at least one bound must not be empty.")
@@ -171,7 +171,7 @@ internal sealed class TransactionParser(bool isUtf8)
 
     private RangeQuery ToQuery(GetOperation get)
     {
-        KeyRange keys = ToRange(get, "A get");
+        KvRange keys = ToRange(get, "A get");
         return get switch
         {
             { Limit: < 1 } => throw Invalid($"'limit' must be from 1 to {int.MaxValue}. Leave it out for all keys."),
@@ -183,13 +183,13 @@ internal sealed class TransactionParser(bool isUtf8)
     }
 
     /// <param name="subject">The name of the comparison or operation, for the error message.</param>
-    private KeyRange ToRange(KeySelector keys, string subject) =>
+    private KvRange ToRange(KeySelector keys, string subject) =>
         (keys.Key, keys.Prefix, keys.Start, keys.End) switch
         {
-            ({ } key, null, null, null) => KeyRange.Only(Decode(key, "key")),
-            (null, { } prefix, null, null) => KeyRange.Prefix(Decode(prefix, "prefix")),
-            (null, null, { } start, null) => KeyRange.From(Decode(start, "start")),
-            (null, null, var start, { } end) => KeyRange.Between(
+            ({ } key, null, null, null) => KvRange.Only(Decode(key, "key")),
+            (null, { } prefix, null, null) => KvRange.Prefix(Decode(prefix, "prefix")),
+            (null, null, { } start, null) => KvRange.From(Decode(start, "start")),
+            (null, null, var start, { } end) => KvRange.Between(
                 Decode(start.GetValueOrDefault(), "start"),
                 Decode(end, "end")
             ),

@@ -3,7 +3,6 @@ using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Overload;
 using RaftStore.Services.Fairness;
-using KvItem = RaftStore.Kv.KvItem;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 
@@ -103,17 +102,17 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
     /// The items that a delete removed. The result's <c>Previous</c> property holds the item of a single-key delete,
     /// and its <c>Parts</c> property holds the items of a range delete.
     /// </summary>
-    private static IEnumerable<KvItem> ItemsOf(KvResult result) =>
+    private static IEnumerable<StoredItem> ItemsOf(KvResult result) =>
         result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
 
     private ValueTask<bool> WriteItemsAsync(RangeCursor? cursor, KvResult result)
     {
-        IAsyncEnumerable<KvItem> items = cursor?.ItemsAsync(response.HttpContext.NextTimeSlice)
+        IAsyncEnumerable<StoredItem> items = cursor?.ItemsAsync(response.HttpContext.NextTimeSlice)
             ?? ItemsOf(result).ToAsyncEnumerable();
         return response.WriteListAsync(items, item => _writer.WriteItemAsync(item, keysOnly: false, isUtf8));
     }
 
-    private async ValueTask<bool> WriteItemOrNullAsync(KvItem? item)
+    private async ValueTask<bool> WriteItemOrNullAsync(StoredItem? item)
     {
         if (item is { } present)
         {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Primitives;
+using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Overload;
@@ -25,7 +26,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             .MapGet("/v1/watch", HandleAsync)
             .AsLongRunning()
             .WithOwnQueryCheck()
-            .Describe<Contracts.WatchMessage>(
+            .Describe<WatchMessage>(
                 "Watch for changes. The schema is that of an event's data",
                 KeyQuery.Watch.Rows,
                 "text/event-stream"
@@ -77,7 +78,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             context.Response.Headers.CacheControl = "no-store";
             WatchWriter writer = new(context.Response.BodyWriter, stream);
             WatchReader reader = new(stream);
-            List<WatchMessage> messages = [];
+            List<WatchedRevision> messages = [];
             while (await writer.SendAsync(messages, host.Stopping) && !context.RequestAborted.IsCancellationRequested)
             {
                 await reader.ReadAsync(messages, progress, end.Token);
@@ -121,7 +122,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             return malformed;
         }
 
-        KeyRange keys = KeyQuery.RangeOf(target);
+        KvRange keys = KeyQuery.RangeOf(target);
         if (keys.IsEmpty)
         {
             return Parameter.Invalid("'start' must come before 'end': no key is in that range.");

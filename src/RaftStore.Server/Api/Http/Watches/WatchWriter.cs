@@ -34,7 +34,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     /// that the watch has ended.
     /// </summary>
     /// <returns>False if the watch has ended, or the client has disconnected.</returns>
-    public async ValueTask<bool> SendAsync(List<WatchMessage> messages, CancellationToken cancellationToken)
+    public async ValueTask<bool> SendAsync(List<WatchedRevision> messages, CancellationToken cancellationToken)
     {
         if (stream.ResumeAt > 0)
         {
@@ -84,11 +84,11 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     /// Writes messages. Short messages are batched, because each call to Kestrel's writer takes a lock.
     /// </summary>
     /// <returns>False if the client has disconnected.</returns>
-    private async ValueTask<bool> WriteAsync(List<WatchMessage> messages)
+    private async ValueTask<bool> WriteAsync(List<WatchedRevision> messages)
     {
-        Func<WatchMessage, Task<byte[]>> encode = EncodeAsync;
+        Func<WatchedRevision, Task<byte[]>> encode = EncodeAsync;
         using PoolingArrayBufferWriter<byte> batch = new();
-        foreach (WatchMessage message in messages)
+        foreach (WatchedRevision message in messages)
         {
             bool isLong = message.Bytes > MaxSharedBytes;
             if (!isLong)
@@ -112,7 +112,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         return true;
     }
 
-    private async Task<byte[]> EncodeAsync(WatchMessage message)
+    private async Task<byte[]> EncodeAsync(WatchedRevision message)
     {
         MemoryStream bytes = new();
         PipeWriter target = PipeWriter.Create(bytes, LeaveOpen);
@@ -121,7 +121,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         return bytes.ToArray();
     }
 
-    private async ValueTask<bool> WriteAsync(PipeWriter target, WatchMessage message)
+    private async ValueTask<bool> WriteAsync(PipeWriter target, WatchedRevision message)
     {
         target.Write("event: change\nid: "u8);
         target.WriteNumber(message.Revision);
@@ -130,7 +130,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         target.Write(",\"events\":["u8);
         for (int i = 0; i < message.Changes.Count; i++)
         {
-            (KvItem item, KvItem? previous) = message.Changes[i];
+            (StoredItem item, StoredItem? previous) = message.Changes[i];
             bool isDelete = item.Version == 0;
             target.Write(i == 0 ? "{\"type\":"u8 : ",{\"type\":"u8);
             ReadOnlySpan<byte> deletion = item.Lease == 0 ? "\"delete\",\"item\":"u8 : "\"expire\",\"item\":"u8;
@@ -150,7 +150,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         return await target.SendAsync();
     }
 
-    private async ValueTask<bool> WritePreviousAsync(PipeWriter target, KvItem? previous)
+    private async ValueTask<bool> WritePreviousAsync(PipeWriter target, StoredItem? previous)
     {
         if (stream.Query.WantsPrevious)
         {

@@ -1,7 +1,7 @@
 namespace RaftStore.Node;
 
 /// <summary>A node's status, as it sees itself. Immutable.</summary>
-public sealed record NodeStatus
+public sealed record ReplicaStatus
 {
     /// <summary>This node's id in the cluster.</summary>
     public required NodeId Id { get; init; }

@@ -1,7 +1,7 @@
 namespace RaftStore.Mutants;
 
 /// <summary>The checkout that this program was built from.</summary>
-public static class Repository
+public static class Checkout
 {
     /// <summary>The directory that holds the solution.</summary>
     /// <exception cref="InvalidOperationException">The program was copied out of the checkout.</exception>

@@ -21,19 +21,19 @@ internal sealed record ServerEvent(string Name, long Id, JsonObject Data)
 }
 
 /// <summary>Reads a watch over HTTP.</summary>
-internal sealed class WatchReader : IDisposable
+internal sealed class HttpWatchReader : IDisposable
 {
     private readonly HttpResponseMessage _response;
     private readonly StreamReader _lines;
 
-    private WatchReader(HttpResponseMessage response, Stream body)
+    private HttpWatchReader(HttpResponseMessage response, Stream body)
     {
         _response = response;
         _lines = new StreamReader(body);
     }
 
     /// <summary>Begins a watch with plain strings, and reads the first event.</summary>
-    public static async Task<(WatchReader Watch, long Revision)> StartAsync(
+    public static async Task<(HttpWatchReader Watch, long Revision)> StartAsync(
         HttpClient client,
         string query,
         long? lastEventId = null
@@ -48,7 +48,7 @@ internal sealed class WatchReader : IDisposable
         HttpResponseMessage response = await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         Assert.True(response.IsSuccessStatusCode, $"{response.StatusCode}");
         Assert.Equal("text/event-stream", response.Content.Headers.ContentType?.MediaType);
-        WatchReader watch = new(response, await response.Content.ReadAsStreamAsync());
+        HttpWatchReader watch = new(response, await response.Content.ReadAsStreamAsync());
         ServerEvent first = (await watch.ReadAsync())!;
         Assert.Equal(("progress", first.Id), (first.Name, (long)first.Data["revision"]!));
         return (watch, first.Id);

@@ -57,7 +57,7 @@ namespace RaftStore.Kv.Snapshots;
 /// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log
 /// from the versions that are newer than the dropped revision. The rebuilt events are sorted by revision, then ordinal.
 /// </remarks>
-internal static class SnapshotFormat
+internal static class KvSnapshotFormat
 {
     internal const int HeaderBytes = 112;
 

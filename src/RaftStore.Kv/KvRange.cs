@@ -11,19 +11,19 @@ namespace RaftStore.Kv;
 /// end. If <c>end</c> is an array or a <c>ReadOnlyMemory</c>, C# implicitly converts the <c>null</c> to an empty
 /// <c>ReadOnlyMemory</c>. An empty end makes the range empty instead of unbounded.
 /// </remarks>
-public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
+public readonly record struct KvRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>Every key from <paramref name="start"/> onwards.</summary>
-    public static KeyRange From(ReadOnlyMemory<byte> start) => new(start, null);
+    public static KvRange From(ReadOnlyMemory<byte> start) => new(start, null);
 
     /// <summary>
     /// The keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive). The range is empty if
     /// the end is at or before the start.
     /// </summary>
-    public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) => new(start, end);
+    public static KvRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) => new(start, end);
 
     /// <summary>One key.</summary>
-    public static KeyRange Only(ReadOnlyMemory<byte> key)
+    public static KvRange Only(ReadOnlyMemory<byte> key)
     {
         // The next key in byte order is this key followed by a zero byte.
         byte[] next = new byte[key.Length + 1];
@@ -32,7 +32,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     }
 
     /// <summary>Every key that begins with <paramref name="prefix"/>.</summary>
-    public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
+    public static KvRange Prefix(ReadOnlyMemory<byte> prefix)
     {
         // To get the end of the range, increment the last byte of the prefix. Trailing 0xFF bytes cannot be
         // incremented, so they are removed first. If all bytes are 0xFF, the range has no end.
@@ -66,7 +66,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     }
 
     /// <summary>True if every key of the other range is in this one.</summary>
-    public bool Contains(KeyRange other) =>
+    public bool Contains(KvRange other) =>
         other.IsEmpty
         || (
             other.Start.Span.SequenceCompareTo(Start.Span) >= 0
@@ -76,7 +76,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     /// <summary>
     /// True if both ranges have the same start and end bytes. The == operator compares memory locations instead.
     /// </summary>
-    public bool IsSameAs(KeyRange other) =>
+    public bool IsSameAs(KvRange other) =>
         Start.Span.SequenceEqual(other.Start.Span)
         && End.HasValue == other.End.HasValue
         && End.GetValueOrDefault().Span.SequenceEqual(other.End.GetValueOrDefault().Span);

@@ -3,7 +3,7 @@ namespace RaftStore.Node;
 /// <summary>Whether a write was applied.</summary>
 public enum WriteCertainty
 {
-    /// <summary>Committed and applied, with the result in <see cref="WriteOutcome.Result"/>.</summary>
+    /// <summary>Committed and applied, with the result in <see cref="ProposalOutcome.Result"/>.</summary>
     Applied,
 
     /// <summary>The write was not applied, and never will be.</summary>
@@ -54,4 +54,4 @@ public enum RefusalReason
 }
 
 /// <summary>The outcome of a write.</summary>
-public readonly record struct WriteOutcome(WriteCertainty Certainty, RefusalReason Reason, KvResult Result);
+public readonly record struct ProposalOutcome(WriteCertainty Certainty, RefusalReason Reason, KvResult Result);

@@ -9,7 +9,7 @@ namespace RaftStore.Node.Watches;
 /// <param name="Previous">
 /// The version that was replaced or deleted; null if there was none, or if the watch did not request previous versions.
 /// </param>
-public sealed record WatchedChange(KvItem Item, KvItem? Previous)
+public sealed record WatchedChange(StoredItem Item, StoredItem? Previous)
 {
     /// <summary>
     /// The estimated memory overhead of a change, in bytes, on top of two copies of its keys and values.
@@ -46,7 +46,7 @@ public sealed record WatchedChange(KvItem Item, KvItem? Previous)
 }
 
 /// <summary>All changes of one revision that a watch reports. A message must not change once it is published.</summary>
-public sealed class WatchMessage(long revision)
+public sealed class WatchedRevision(long revision)
 {
     private readonly List<WatchedChange> _changes = new(capacity: 1);
     private readonly Lock _gate = new();
@@ -72,7 +72,7 @@ public sealed class WatchMessage(long revision)
     }
 
     /// <summary>Encodes the message once, and returns the same bytes to every watch.</summary>
-    public Task<byte[]> EncodeOnceAsync(Func<WatchMessage, Task<byte[]>> encode)
+    public Task<byte[]> EncodeOnceAsync(Func<WatchedRevision, Task<byte[]>> encode)
     {
         if (Volatile.Read(ref _encoded) is { } done)
         {
