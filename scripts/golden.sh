@@ -5,7 +5,7 @@
 #
 #   scripts/golden.sh
 #
-# It adds an archive to tests/RaftStore.Server.Tests/Cluster/Golden, and
+# It adds an archive to tests/RaftStore.Server.Tests/EndToEnd/Golden, and
 # needs curl and openssl. It refuses to record a version twice. PORT=N uses the
 # ports N and N+1; the default is 7490.
 set -euo pipefail
@@ -16,7 +16,7 @@ if (($# != 0)); then
   exit "$USAGE"
 fi
 
-folder=tests/RaftStore.Server.Tests/Cluster/Golden
+folder=tests/RaftStore.Server.Tests/EndToEnd/Golden
 port=${PORT:-7490}
 url=http://127.0.0.1:$port
 work=$(mktemp -d)

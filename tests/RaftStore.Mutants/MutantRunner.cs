@@ -65,7 +65,7 @@ public sealed class MutantRunner(string repository, IReadOnlyList<KnownMutant> m
         await output.WriteLineAsync($"SURVIVED {mutant.Name}: {mutant.Test?.Name ?? $"{MaxSeeds} seeds"} passed");
     }
 
-    private IEnumerable<Trial> TrialsOf(KnownMutant mutant)
+    private static IEnumerable<Trial> TrialsOf(KnownMutant mutant)
     {
         if (mutant.Test is not null)
         {

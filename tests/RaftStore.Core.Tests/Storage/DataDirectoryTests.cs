@@ -3,6 +3,8 @@ using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Files;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;

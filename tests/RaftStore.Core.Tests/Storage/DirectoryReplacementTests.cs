@@ -1,5 +1,7 @@
 using RaftStore.Raft;
 using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Tests.Files;
+using RaftStore.Storage.Tests.Snapshots;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;

@@ -4,6 +4,9 @@ using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Tests.Files;
+using RaftStore.Storage.Tests.Snapshots;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;

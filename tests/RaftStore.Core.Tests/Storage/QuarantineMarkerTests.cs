@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Raft;
+using RaftStore.Storage.Tests.Files;
 
 namespace RaftStore.Storage.Tests;
 

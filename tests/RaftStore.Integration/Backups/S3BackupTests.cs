@@ -52,7 +52,7 @@ public sealed class S3BackupTests : IDisposable
             "--backup-interval",
             "10s",
         ];
-        using TestCluster cluster = await TestCluster.StartAsync(3, flags);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3, flags);
         using RaftStoreClient client = Connect(cluster.Nodes);
 
         // These values need a multipart upload. The first backup, of an empty store, is pruned.
@@ -82,7 +82,7 @@ public sealed class S3BackupTests : IDisposable
             $"restored revision {good} ",
             await KvctlAsync(["restore", .. source, "--time", time, "--data", $"{_directory}/by-time"])
         );
-        using TestCluster restored = new(1, flags);
+        using LoopbackCluster restored = new(1, flags);
         TestNode only = restored.Nodes[0];
         await KvctlAsync([
             "restore",
@@ -114,7 +114,7 @@ public sealed class S3BackupTests : IDisposable
     {
         using S3Server s3 = new(program);
         string key = await KeyFileAsync();
-        using TestCluster cluster = await TestCluster.StartAsync(
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(
             1,
             [.. Flags(s3), "--backup-key-file", key, "--backup-rate", "64MiB"]
         );
@@ -139,7 +139,7 @@ public sealed class S3BackupTests : IDisposable
         string expected = await DigestAsync(client);
         node.Kill();
 
-        using TestCluster restored = new(1);
+        using LoopbackCluster restored = new(1);
         TestNode only = restored.Nodes[0];
         string[] source = [Target, "--s3-endpoint", s3.Endpoint, "--key-file", key];
         string verified = await KvctlAsync(["verify", .. source]);
@@ -176,7 +176,7 @@ public sealed class S3BackupTests : IDisposable
     {
         using S3Server s3 = new(program);
         await s3.StartAsync();
-        using TestCluster cluster = await TestCluster.StartAsync(1, Flags(s3));
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1, Flags(s3));
         using RaftStoreClient client = Connect(cluster.Nodes);
         await StatusAsync(cluster, client, status => status.Backups.Count > 0);
         string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
@@ -207,7 +207,7 @@ public sealed class S3BackupTests : IDisposable
     {
         using S3Server s3 = new(program);
         await s3.StartAsync();
-        using TestCluster cluster = await TestCluster.StartAsync(3, Flags(s3));
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3, Flags(s3));
         using RaftStoreClient client = Connect(cluster.Nodes);
         await StatusAsync(cluster, client, status => status.Backups.Count > 0);
 
@@ -242,7 +242,7 @@ public sealed class S3BackupTests : IDisposable
     {
         using TcpListener target = new(IPAddress.Loopback, Ports.Next());
         target.Start();
-        using TestCluster cluster = new(
+        using LoopbackCluster cluster = new(
             1,
             "--backup-to",
             Target,
@@ -279,7 +279,7 @@ public sealed class S3BackupTests : IDisposable
             string[] source = kind == "s3" ? [Target, "--s3-endpoint", s3.Endpoint] : [s3.BucketPath];
             string[] flags =
                 kind == "s3" ? Flags(s3) : ["--backup-to", s3.BucketPath, "--backup-archive-interval", "200ms"];
-            using TestCluster cluster = await TestCluster.StartAsync(
+            using LoopbackCluster cluster = await LoopbackCluster.StartAsync(
                 3,
                 [.. flags, .. OnlyTheNewest, "--backup-interval", "2s", "--backup-keep", "1"]
             );
@@ -336,7 +336,7 @@ public sealed class S3BackupTests : IDisposable
         using S3Server s3 = new("weed");
         await s3.StartAsync();
         await s3.EnableVersioningAsync();
-        using TestCluster cluster = await TestCluster.StartAsync(1, Flags(s3));
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1, Flags(s3));
         using RaftStoreClient client = Connect(cluster.Nodes);
         await StatusAsync(cluster, client, status => status.Backups.Count > 0);
         string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
@@ -366,7 +366,7 @@ public sealed class S3BackupTests : IDisposable
     {
         using S3Server s3 = new(program) { IsLocked = true };
         await s3.StartAsync();
-        using TestCluster cluster = await TestCluster.StartAsync(1, Flags(s3));
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1, Flags(s3));
         using RaftStoreClient client = Connect(cluster.Nodes);
         await StatusAsync(cluster, client, status => status.Backups.Count > 0);
         string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
@@ -475,7 +475,7 @@ public sealed class S3BackupTests : IDisposable
             $"AWS_ROLE_ARN={Regex.Match(s3.Output, @"arn:minio:\S+").Value}",
             $"AWS_ENDPOINT_URL_STS={s3.Endpoint}",
         ];
-        using TestCluster cluster = new(1, Flags(s3));
+        using LoopbackCluster cluster = new(1, Flags(s3));
         cluster.Nodes[0].Start(pod);
         await cluster.AllReadyAsync();
         using RaftStoreClient client = Connect(cluster.Nodes);
@@ -541,7 +541,7 @@ public sealed class S3BackupTests : IDisposable
     }
 
     /// <summary>Every put must succeed meanwhile.</summary>
-    private static async Task<long> PutUntilEveryNodeFailsAsync(TestCluster cluster, RaftStoreClient client)
+    private static async Task<long> PutUntilEveryNodeFailsAsync(LoopbackCluster cluster, RaftStoreClient client)
     {
         long last = 0;
         foreach (TestNode node in cluster.Nodes)
@@ -579,7 +579,11 @@ public sealed class S3BackupTests : IDisposable
     }
 
     /// <summary>Waits until every running node reports such a state.</summary>
-    private static async Task StatusAsync(TestCluster cluster, RaftStoreClient client, Func<BackupStatus, bool> holds)
+    private static async Task StatusAsync(
+        LoopbackCluster cluster,
+        RaftStoreClient client,
+        Func<BackupStatus, bool> holds
+    )
     {
         foreach (TestNode node in cluster.Nodes.Where(node => node.IsRunning))
         {

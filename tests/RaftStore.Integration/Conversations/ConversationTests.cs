@@ -10,7 +10,7 @@ public sealed class ConversationTests(ITestOutputHelper output)
     [Fact]
     public async Task SecuredCluster_RandomConversations_IsUnharmed()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3, ConversationFuzzer.ServerFlags);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3, ConversationFuzzer.ServerFlags);
         ConversationFuzzer fuzzer = new(cluster, Knobs.Seed, waves: 48, output.WriteLine);
 
         await fuzzer.RunAsync(TimeSpan.FromSeconds(Knobs.Number("CONVERSATION_SECONDS") ?? 1800));

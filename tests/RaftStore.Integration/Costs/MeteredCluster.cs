@@ -15,7 +15,7 @@ internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB")
 
     private static readonly RangeRequest SmallRead = new() { Key = Bytes("probe") };
 
-    private readonly TestCluster _cluster = new(
+    private readonly LoopbackCluster _cluster = new(
         2,
         "--max-memory",
         maxMemory,

@@ -16,7 +16,7 @@ public sealed class BrowserTests
     {
         const string Time = @"\d:\d\d:\d\d .* ago";
         Requires.Programs("chromium");
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
         await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"p","roles":["root"]}""");
@@ -44,7 +44,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task NewUser_ThroughAFollower_FindsLeaderLagSizesHistoryAndLocks()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3);
         TestNode leader = await cluster.LeaderAsync();
         IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
         await cluster.PutAsync(leader, "config/web", """{"replicas": 3, "image": "web:1"}""");
@@ -114,7 +114,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Partition_OfTheLeaderThatServesThePage_ShowsTheElectionAndHeals()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection");
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3, "--enable-fault-injection");
         TestNode old = await cluster.LeaderAsync();
         await using Browser browser = await Browser.OpenAsync(old);
 
@@ -161,7 +161,7 @@ public sealed class BrowserTests
     {
         const string Survives = "a quorum remains",
             AtRisk = "writes stop while other voters are down";
-        using TestCluster cluster = new(3);
+        using LoopbackCluster cluster = new(3);
         foreach ((TestNode node, char zone) in cluster.Nodes.Zip("abc"))
         {
             node.Start(["env", $"RAFTSTORE_ZONE={zone}"]);
@@ -183,7 +183,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Editor_ConcurrentWrite_ShowsTheConflictAndLosesNothing()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
         await SendAsync(node, "PUT /v1/kv/motd?ttl=1h", "first");
         await using Browser browser = await Browser.OpenAsync(node);
@@ -215,7 +215,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Keys_MarkupBinaryAndMany_AreShownAsTextPageByPageAndLive()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
         await Task.WhenAll(Enumerable.Range(100, 120).Select(i => cluster.PutAsync(node, $"many/{i}", "1")));
         await using Browser browser = await Browser.OpenAsync(node);
@@ -270,7 +270,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Changes_PrefixDeletedAmongOtherWrites_IsFoundAndReverted()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
         await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"p","roles":["root"]}""");
@@ -347,7 +347,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Feed_NewWrites_AppearUnlessSomebodyUsesTheList()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
         await Concurrently.RunAsync(25, i => cluster.PutAsync(node, $"old/{i}", "1"));
         await using Browser browser = await Browser.OpenAsync(node);
@@ -397,7 +397,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Keys_AsOfAMoment_ShowThePastReadOnly()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "config/web", "first");
         long then = (await cluster.PutAsync(node, "config/web", "second")).Revision;
@@ -433,7 +433,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Login_WithAndWithoutAQuorum_ShowsWhatTheUserMayRead()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(
             3,
             "--enable-fault-injection",
             "--request-timeout",
@@ -483,7 +483,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Login_EndsDuringAnEdit_LeavesTheEditOnTheScreen()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "a", "saved");
         await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
@@ -510,7 +510,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Cluster_RequiresClientCertificates_ShowsEveryMemberOrSaysWhyNot()
     {
-        using TestCluster cluster = new(3, "--request-timeout", "2s");
+        using LoopbackCluster cluster = new(3, "--request-timeout", "2s");
         string certs = Path.Combine(cluster.Directory, "certs");
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", certs, "n1", "n2", "n3"]);
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "client", certs, "ada"]);
@@ -574,7 +574,7 @@ public sealed class BrowserTests
     [Fact]
     public async Task Backups_ThroughAFollower_AreListedAndAFailingTargetRaisesAnAlarm()
     {
-        using TestCluster cluster = new(3, "--backup-archive-interval", "200ms");
+        using LoopbackCluster cluster = new(3, "--backup-archive-interval", "200ms");
         string target = Path.Combine(cluster.Directory, "backups");
         cluster.Nodes.ToList().ForEach(node => node.Start(["env", $"RAFTSTORE_BACKUP_TO={target}"]));
         await cluster.AllReadyAsync();

@@ -31,7 +31,7 @@ public sealed class HealthCheckTests : IAsyncDisposable
     }
 
     /// <summary>The page stays open, so it must notice each change without a reload.</summary>
-    private async Task<string> ReadAlarmsAsync(TestCluster cluster, TestNode node)
+    private async Task<string> ReadAlarmsAsync(LoopbackCluster cluster, TestNode node)
     {
         if (!_browsers.TryGetValue(node, out Browser? browser))
         {

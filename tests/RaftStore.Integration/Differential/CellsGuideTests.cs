@@ -54,8 +54,8 @@ public sealed class CellsGuideTests
     private static async Task FollowAsync(string text)
     {
         Requires.Programs("etcdctl");
-        using TestCluster old = await TestCluster.StartAsync(1);
-        using TestCluster next = await TestCluster.StartAsync(1);
+        using LoopbackCluster old = await LoopbackCluster.StartAsync(1);
+        using LoopbackCluster next = await LoopbackCluster.StartAsync(1);
         using EtcdCaller caller = new(old.Nodes[0].ClientUrl);
         await caller.PutAsync("orders/1", "first");
         await caller.PutAsync("orders/leased", "held", await caller.GrantAsync(3600));

@@ -18,7 +18,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
     {
         Requires.Programs("etcd");
         using RealEtcd etcd = await RealEtcd.StartAsync();
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(3);
         using EtcdTransport theirs = new(etcd.Address, isGrpc),
             ours = new((await cluster.FollowersAsync())[0].ClientAddress, isGrpc);
         (int first, int count) = (Knobs.Seed, Knobs.Number("SEQUENCES") ?? 40);

@@ -28,7 +28,7 @@ public sealed class FailoverTests : IDisposable
         bool isGraceful
     )
     {
-        TestCluster cluster = await StartAsync(size, hasProxies, LongTimeouts);
+        LoopbackCluster cluster = await StartAsync(size, hasProxies, LongTimeouts);
         for (int round = 0; round < 3; round++)
         {
             TestNode leader = await cluster.LeaderAsync();
@@ -65,7 +65,7 @@ public sealed class FailoverTests : IDisposable
     public async Task Watches_TheirNodeFreezes_MoveToAnotherNode()
     {
         Requires.Programs("etcdctl");
-        TestCluster cluster = await StartAsync(3, hasProxies: false, []);
+        LoopbackCluster cluster = await StartAsync(3, hasProxies: false, []);
         string endpoints = string.Join(',', cluster.Nodes.Select(node => node.ClientAddress));
         using ServerProcess etcdctl = ServerProcess.StartProgram([
             "etcdctl",
@@ -111,7 +111,7 @@ public sealed class FailoverTests : IDisposable
     [Fact]
     public async Task Calls_ThatFailWithoutALeader_SucceedDuringAFailover()
     {
-        TestCluster cluster = await StartAsync(3, hasProxies: false, LongTimeouts);
+        LoopbackCluster cluster = await StartAsync(3, hasProxies: false, LongTimeouts);
         TestNode leader = await cluster.LeaderAsync();
         await leader.Http.ExpectOkAsync(HttpMethod.Post, "/v1/locks/held", """{"ttl":"5m"}""");
         IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
@@ -176,7 +176,7 @@ public sealed class FailoverTests : IDisposable
     [Fact]
     public async Task Proxies_RestartedInEveryCombination_DeposeNoLeader()
     {
-        TestCluster cluster = await StartAsync(3, hasProxies: true, []);
+        LoopbackCluster cluster = await StartAsync(3, hasProxies: true, []);
         long term = await cluster.TermAsync();
 
         await WriteDuringAsync(cluster, cluster.Nodes, async () =>
@@ -204,7 +204,7 @@ public sealed class FailoverTests : IDisposable
         TimeSpan duration = TimeSpan.FromSeconds(
             int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "60")
         );
-        TestCluster cluster = await StartAsync(3, hasProxies: true, ["--enable-fault-injection"]);
+        LoopbackCluster cluster = await StartAsync(3, hasProxies: true, ["--enable-fault-injection"]);
         long term = await cluster.TermAsync();
         Random random = new(1);
         int resets = 0;
@@ -249,7 +249,7 @@ public sealed class FailoverTests : IDisposable
     /// </summary>
     /// <returns>How long the slowest write took.</returns>
     private static async Task<TimeSpan> WriteDuringAsync(
-        TestCluster cluster,
+        LoopbackCluster cluster,
         IReadOnlyList<TestNode> nodes,
         Func<Task> disturb
     )
@@ -292,9 +292,9 @@ public sealed class FailoverTests : IDisposable
         node.PeerAdvertise = proxy.Address.ToString();
     }
 
-    private async Task<TestCluster> StartAsync(int size, bool hasProxies, string[] arguments)
+    private async Task<LoopbackCluster> StartAsync(int size, bool hasProxies, string[] arguments)
     {
-        TestCluster cluster = new(size, arguments);
+        LoopbackCluster cluster = new(size, arguments);
         _owned.Add(cluster);
         foreach (TestNode node in hasProxies ? cluster.Nodes : [])
         {

@@ -21,9 +21,9 @@ public sealed class RestartTests : ILauncher, IDisposable
 
     private readonly int[] _tlsPorts = [Ports.Next(), Ports.Next(), Ports.Next()];
     private readonly SslClientAuthenticationOptions _tls = new() { AllowTlsResume = false };
-    private readonly TestCluster _cluster;
+    private readonly LoopbackCluster _cluster;
 
-    public RestartTests() => _cluster = new TestCluster(this, _tlsPorts.Length);
+    public RestartTests() => _cluster = new LoopbackCluster(this, _tlsPorts.Length);
 
     private string Certificates => Path.Combine(_cluster.Directory, "certs");
 

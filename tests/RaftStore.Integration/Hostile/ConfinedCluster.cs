@@ -29,10 +29,10 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     private readonly X509Certificate2Collection _authorities = [];
     private string? _rootToken;
 
-    public ConfinedCluster() => Cluster = new TestCluster(this, Size);
+    public ConfinedCluster() => Cluster = new LoopbackCluster(this, Size);
 
     /// <summary>The nodes. Their usual client ports serve only probes and metrics.</summary>
-    public TestCluster Cluster { get; }
+    public LoopbackCluster Cluster { get; }
 
     public IReadOnlyList<Cgroup> Groups => _groups;
 

@@ -142,7 +142,10 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
             "auth"
         ]!;
         http.DefaultRequestHeaders.Add("X-Vault-Token", (string)login["client_token"]!);
-        using TestCluster cluster = await StartAsync($"http://{host}/v1/identity/oidc", $"/sub={login["entity_id"]}");
+        using LoopbackCluster cluster = await StartAsync(
+            $"http://{host}/v1/identity/oidc",
+            $"/sub={login["entity_id"]}"
+        );
 
         await RotateAndStopAsync(
             cluster,
@@ -176,7 +179,7 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
     {
         using OidcProvider provider = new("https://unused.example/");
         await provider.StartWithNewKeyAsync();
-        using TestCluster cluster = await StartAsync(provider.Url, "/client_id=job");
+        using LoopbackCluster cluster = await StartAsync(provider.Url, "/client_id=job");
 
         await RotateAndStopAsync(cluster, provider.IssueTokenAsync, provider.StartWithNewKeyAsync, provider.Stop);
     }
@@ -184,7 +187,7 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
     [Fact]
     public async Task Dashboard_SignOnThroughAFollower_ShowsThePersonAsAuthor()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3);
         TestNode node = await cluster.FollowerAsync();
         using OidcProvider provider = new($"{node.ClientAddress}/ui/");
         await provider.StartWithNewKeyAsync();
@@ -240,7 +243,7 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private static Task<string> KvctlAsync(TestCluster cluster, params string[] arguments) =>
+    private static Task<string> KvctlAsync(LoopbackCluster cluster, params string[] arguments) =>
         Programs.RunAsync([
             .. Programs.Kvctl,
             .. arguments,
@@ -263,9 +266,9 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
         return _directory.PathOf(name);
     }
 
-    private async Task<TestCluster> StartAsync(string issuer, string claim)
+    private async Task<LoopbackCluster> StartAsync(string issuer, string claim)
     {
-        TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3);
         try
         {
             await KvctlAsync(cluster, "auth", "apply", Write("access.json", Access));
@@ -281,7 +284,7 @@ public sealed class IssuerTests(ITestOutputHelper output) : IDisposable
     }
 
     private Task<string> RotateAndStopAsync(
-        TestCluster cluster,
+        LoopbackCluster cluster,
         Func<Task<string>> issue,
         Func<Task> rotate,
         Action stop

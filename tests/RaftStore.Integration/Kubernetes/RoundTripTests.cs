@@ -90,7 +90,7 @@ public sealed class RoundTripTests : IDisposable
             await EtcdctlAsync(etcd.Address, "snapshot", "save", $"{_directory}/etcd.db");
         }
 
-        using TestCluster cluster = new(size: 1);
+        using LoopbackCluster cluster = new(size: 1);
         TestNode node = cluster.Nodes[0];
         await Programs.RunAsync([
             .. Programs.Kvctl,

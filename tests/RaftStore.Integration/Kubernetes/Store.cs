@@ -16,12 +16,12 @@ internal sealed class Store : ILauncher, IDisposable
     {
         _pki = pki;
         _isEtcd = isEtcd;
-        Cluster = new TestCluster(this, 3);
+        Cluster = new LoopbackCluster(this, 3);
         _tlsPorts = Cluster.Nodes.ToDictionary(node => node, _ => Ports.Next());
     }
 
     /// <summary>The nodes. Their usual client ports serve only probes and metrics.</summary>
-    public TestCluster Cluster { get; }
+    public LoopbackCluster Cluster { get; }
 
     /// <summary>The client addresses, separated by commas.</summary>
     public string Endpoints => string.Join(',', Cluster.Nodes.Select(ClientUrl));

@@ -19,7 +19,7 @@ public sealed class HealthyLoadTests(ITestOutputHelper output)
     {
         Requires.Programs("prometheus");
         using TempDirectory backups = new();
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(
             3,
             "--backup-to",
             backups.PathOf("backups"),
@@ -67,7 +67,7 @@ public sealed class HealthyLoadTests(ITestOutputHelper output)
 
     private static string AuditLogOf(TestNode node) => $"{node.DataPath}.audit";
 
-    private static async Task RestartWithAuditLogsAsync(TestCluster cluster)
+    private static async Task RestartWithAuditLogsAsync(LoopbackCluster cluster)
     {
         foreach (TestNode node in cluster.Nodes)
         {

@@ -10,7 +10,7 @@ internal sealed class Prometheus : IDisposable
     private readonly ServerProcess _process;
     private readonly NodeClient _http;
 
-    public Prometheus(TestCluster cluster)
+    public Prometheus(LoopbackCluster cluster)
     {
         string configuration = Path.Combine(cluster.Directory, "prometheus.yml");
         string tls = cluster.RootFiles is { } root

@@ -43,7 +43,7 @@ public sealed class PrometheusTests(ITestOutputHelper output)
     public async Task Cluster_LosesItsQuorum_FiresTheAlertAndEveryQueryHasData()
     {
         Requires.Programs("prometheus", "promtool");
-        using TestCluster cluster = new(3, "--request-timeout", "1s");
+        using LoopbackCluster cluster = new(3, "--request-timeout", "1s");
         await Programs.RunAsync([
             .. Programs.Kvctl,
             "tls",
@@ -116,7 +116,7 @@ public sealed class PrometheusTests(ITestOutputHelper output)
     }
 
     /// <summary>Starts the nodes that are down, with every feature that has its own metrics.</summary>
-    private static Task StartAsync(TestCluster cluster)
+    private static Task StartAsync(LoopbackCluster cluster)
     {
         foreach (TestNode node in cluster.Nodes.Where(node => !node.IsRunning))
         {
@@ -134,7 +134,7 @@ public sealed class PrometheusTests(ITestOutputHelper output)
         return cluster.AllReadyAsync();
     }
 
-    private static async Task CheckMetricsAsync(TestCluster cluster, TestNode node)
+    private static async Task CheckMetricsAsync(LoopbackCluster cluster, TestNode node)
     {
         using HttpClient http = new();
         string path = Path.Combine(cluster.Directory, "metrics.txt");

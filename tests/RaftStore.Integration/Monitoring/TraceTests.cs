@@ -11,7 +11,7 @@ public sealed class TraceTests
     public async Task Put_ThroughAFollower_IsOneTraceFromTheClientToBothNodes()
     {
         using OtlpReceiver receiver = new();
-        using TestCluster cluster = new(3, "--otlp-endpoint", receiver.Url);
+        using LoopbackCluster cluster = new(3, "--otlp-endpoint", receiver.Url);
         foreach (TestNode node in cluster.Nodes)
         {
             node.Start([
@@ -82,7 +82,7 @@ public sealed class TraceTests
     [Fact]
     public async Task Collector_Down_IsLoggedAndWritesSucceed()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(
             1,
             "--otlp-endpoint",
             $"http://127.0.0.1:{Ports.Next()}"

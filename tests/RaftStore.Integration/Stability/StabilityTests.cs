@@ -12,11 +12,11 @@ public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Knobs.Number("STABILITY_SECONDS") ?? 600);
 
     private readonly List<IDisposable> _owned = [];
-    private TestCluster _cluster = null!;
+    private LoopbackCluster _cluster = null!;
     private int _keys;
 
     public async ValueTask InitializeAsync() =>
-        _cluster = await TestCluster.StartSecuredAsync(3, "--enable-fault-injection");
+        _cluster = await LoopbackCluster.StartSecuredAsync(3, "--enable-fault-injection");
 
     public ValueTask DisposeAsync()
     {
@@ -89,12 +89,12 @@ public sealed class StabilityTests(ITestOutputHelper output) : IAsyncLifetime
         const int keyCount = 1_000_000;
         await using RaftStoreClient filler = Connect(_cluster.Nodes);
         await Parallel.ForAsync(0, keyCount / 100, async (_, _) => await PutHundredAsync(filler, keyCount));
-        long snapshotIndex = await TestCluster.StatusNumberAsync(_cluster.Nodes[0], "snapshotIndex");
+        long snapshotIndex = await LoopbackCluster.StatusNumberAsync(_cluster.Nodes[0], "snapshotIndex");
 
         await RunAsync(callers: 4, client => PutHundredAsync(client, keyCount));
 
         Assert.True(
-            await TestCluster.StatusNumberAsync(_cluster.Nodes[0], "snapshotIndex") > snapshotIndex,
+            await LoopbackCluster.StatusNumberAsync(_cluster.Nodes[0], "snapshotIndex") > snapshotIndex,
             "The run was too short for a snapshot."
         );
     }

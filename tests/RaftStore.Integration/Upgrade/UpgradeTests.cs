@@ -18,7 +18,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     private static readonly string New = Environment.GetEnvironmentVariable("NEXT_RAFTSTORE") ?? "";
 
     // Frequent snapshots and no retained log make each build load the other's snapshots.
-    private readonly TestCluster _cluster = new(3, "--snapshot-log-size", "256KiB", "--log-retention-size", "0");
+    private readonly LoopbackCluster _cluster = new(3, "--snapshot-log-size", "256KiB", "--log-retention-size", "0");
 
     private IReadOnlyList<TestNode> Nodes => _cluster.Nodes;
 
@@ -139,7 +139,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         await StartAsync(New, New, New);
         Assert.All(await Task.WhenAll(Nodes.Select(KeysAsync)), found => Assert.Equal(keys, found));
 
-        using TestCluster restored = new(1);
+        using LoopbackCluster restored = new(1);
         TestNode only = restored.Nodes[0];
         await KvctlAsync(
             0,
@@ -212,7 +212,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     private static string Endpoints(IEnumerable<TestNode> nodes) =>
         string.Join(',', nodes.Select(node => node.ClientAddress));
 
-    private static Task<long> RulesAsync(TestNode node) => TestCluster.StatusNumberAsync(node, "rulesVersion");
+    private static Task<long> RulesAsync(TestNode node) => LoopbackCluster.StatusNumberAsync(node, "rulesVersion");
 
     /// <summary>The keys that the transactions wrote, with their values and revisions.</summary>
     private static async Task<string> KeysAsync(TestNode node) =>
@@ -379,9 +379,10 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
     private async Task WritesContinueAsync()
     {
-        long target = await TestCluster.StatusNumberAsync(await _cluster.LeaderAsync(), "revision") + 200;
+        long target = await LoopbackCluster.StatusNumberAsync(await _cluster.LeaderAsync(), "revision") + 200;
         await HoldsAsync("every node applies more writes", async () =>
-            (await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "revision")))).Min() >= target
+            (await Task.WhenAll(Nodes.Select(node => LoopbackCluster.StatusNumberAsync(node, "revision")))).Min()
+            >= target
         );
     }
 
@@ -396,12 +397,12 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             await FillAsync();
         }
 
-        long index = await TestCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
+        long index = await LoopbackCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
         await HoldsAsync("every node has a newer snapshot", async () =>
         {
             await FillAsync();
             return (
-                    await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "snapshotIndex")))
+                    await Task.WhenAll(Nodes.Select(node => LoopbackCluster.StatusNumberAsync(node, "snapshotIndex")))
                 ).Min() > index;
         });
 
@@ -427,7 +428,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     /// <summary>Waits until every node has the same state hash at the same entry.</summary>
     private Task StatesAgreeAsync() => HoldsAsync("all nodes have the same state", async () =>
         {
-            long index = await TestCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
+            long index = await LoopbackCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
             JsonElement?[] statuses = await Task.WhenAll(
                 Nodes.Select(node => node.Http.JsonAsync($"/v1/status?at={index}"))
             );

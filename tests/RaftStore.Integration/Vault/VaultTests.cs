@@ -23,7 +23,7 @@ public sealed class VaultTests : IDisposable
     public async Task Vault_MigratedFromConsul_KeepsItsSecretsAndFailsOver()
     {
         Requires.Programs("vault", "consul");
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3);
         string etcd = $$"""
             "etcd" {
               address     = "{{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))}}"

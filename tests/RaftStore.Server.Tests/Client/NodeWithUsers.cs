@@ -7,7 +7,7 @@ namespace RaftStore.Client.Tests;
 /// The role <c>app</c> may read and write the prefix <c>app/</c>.</summary>
 public sealed class NodeWithUsers : IAsyncLifetime
 {
-    private TestCluster _cluster = null!;
+    private LoopbackCluster _cluster = null!;
 
     public RaftStoreClient Root { get; private set; } = null!;
 
@@ -32,7 +32,7 @@ public sealed class NodeWithUsers : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await TestCluster.StartSecuredAsync(1);
+        _cluster = await LoopbackCluster.StartSecuredAsync(1);
         Root = Connect(options => (options.User, options.Password) = ("root", "secret"));
         await Root.Auth.PutRoleAsync(
             new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] }

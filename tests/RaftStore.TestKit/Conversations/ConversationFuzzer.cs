@@ -15,7 +15,7 @@ namespace RaftStore.TestKit.Conversations;
 /// </remarks>
 /// <param name="cluster">Processes that were started with <see cref="ServerFlags"/>.</param>
 /// <param name="waves">How many waves run at once.</param>
-public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves, Action<string> print)
+public sealed class ConversationFuzzer(LoopbackCluster cluster, int seed, int waves, Action<string> print)
 {
     /// <summary>
     /// After each round all clients leave, so that leaks show. A round has room for the longest stall.

@@ -4,7 +4,7 @@ using RaftStore.TestKit.Processes;
 namespace RaftStore.TestKit.Conversations;
 
 /// <summary>Decides whether the nodes have come through the conversations unharmed. Thread-safe.</summary>
-internal sealed class Oracle(TestCluster cluster)
+internal sealed class Oracle(LoopbackCluster cluster)
 {
     private const string ContainedFailures = "raftstore_contained_failures_total";
 

@@ -9,7 +9,7 @@ namespace RaftStore.TestKit.Conversations;
 /// <summary>
 /// Gives a cluster the accounts, keys and leases that <see cref="Endpoints"/> refers to, and reads its metrics as root.
 /// </summary>
-internal sealed class Target(TestCluster cluster)
+internal sealed class Target(LoopbackCluster cluster)
 {
     private readonly Dictionary<Credentials, string> _tokens = new() { [Credentials.Invalid] = "invalid" };
 

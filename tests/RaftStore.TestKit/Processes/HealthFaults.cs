@@ -37,7 +37,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task ChangeStateAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 3);
         TestNode wrong = await cluster.FollowerAsync();
         await cluster.PutAsync(wrong, "changed", "v");
 
@@ -54,7 +54,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task DelayBootstrapAsync()
     {
-        using TestCluster cluster = new(launcher, 3);
+        using LoopbackCluster cluster = new(launcher, 3);
         cluster.Nodes[0].Start();
         await views.FailAsync(cluster, cluster.Nodes[0]);
 
@@ -66,7 +66,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     // Source: bitnami/charts, issue 36480.
     private async Task MoveDataDirectoryAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 1);
         TestNode node = cluster.Nodes[0];
         Directory.Move(node.DataPath, node.DataPath + ".away");
         await views.FailAsync(cluster, node);
@@ -78,7 +78,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     // Source: gardener/etcd-druid, issue 1022.
     private async Task BootstrapThreeClustersAsync()
     {
-        using TestCluster cluster = new(launcher, 3);
+        using LoopbackCluster cluster = new(launcher, 3);
         foreach (TestNode node in cluster.Nodes)
         {
             await BootstrapAloneAsync(cluster, node);
@@ -98,7 +98,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task KillMajorityAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 3);
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Kill();
         await views.FailAsync(cluster, cluster.Nodes[0]);
@@ -109,7 +109,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task StallLogsOfMajorityAsync()
     {
-        using TestCluster cluster = await StartWithStableLeaderAsync();
+        using LoopbackCluster cluster = await StartWithStableLeaderAsync();
         TestNode leader = await cluster.LeaderAsync();
         TestNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];
         await Task.WhenAll(followers.Select(StallAsync));
@@ -123,7 +123,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task StallLogAsync()
     {
-        using TestCluster cluster = await StartWithStableLeaderAsync();
+        using LoopbackCluster cluster = await StartWithStableLeaderAsync();
         TestNode follower = await cluster.FollowerAsync();
         await StallAsync(follower);
         await cluster.PutAsync(follower, "k", "v");
@@ -137,7 +137,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     {
         string[] inOwnMounts = ["--map-root-user", "--mount", "sh", "-c"];
         Requires.Command("a small file system of its own", "unshare", [.. inOwnMounts, "mount -t tmpfs tmpfs /mnt"]);
-        using TestCluster cluster = new(launcher, 1);
+        using LoopbackCluster cluster = new(launcher, 1);
         TestNode node = cluster.Nodes[0];
         Directory.CreateDirectory(node.DataPath);
         string volume = node.DataPath;
@@ -157,7 +157,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task LowerMemoryLimitAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 1);
         TestNode node = cluster.Nodes[0];
         await SucceedAsync(cluster, node, HttpMethod.Patch, "/v1/cluster/settings", """{"quotaBytes":1000000000}""");
         for (int i = 0; i < 130; i++)
@@ -176,7 +176,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task MakeReadOnlyAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 1);
         TestNode node = cluster.Nodes[0];
         await SucceedAsync(cluster, node, HttpMethod.Patch, "/v1/cluster/settings", """{"readOnly":1}""");
         await views.FailAsync(cluster, node);
@@ -187,7 +187,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task StartStrayNodeAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 3);
         TestNode stray = cluster.Nodes[2];
         stray.Kill();
         stray.DataPath += "-stray";
@@ -204,7 +204,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     {
         using TempDirectory directory = new();
         string logs = Directory.CreateDirectory(directory.PathOf("logs")).FullName;
-        using TestCluster cluster = await TestCluster.StartAsync(
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(
             launcher,
             1,
             "--audit-log",
@@ -222,7 +222,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         using TempDirectory directory = new();
         string blocker = directory.PathOf("volume");
         await File.WriteAllTextAsync(blocker, "");
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(
             launcher,
             1,
             "--backup-to",
@@ -241,7 +241,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task MissRenewalAsync()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(launcher, 1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(launcher, 1);
         InstallCertificateOfADay(hoursLeft: 2);
         await views.FailAsync(cluster, cluster.Nodes[0]);
 
@@ -259,7 +259,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     private async Task StopIssuerAsync()
     {
         using FakeIssuer issuer = new FakeIssuer().Listen();
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(launcher, 1);
         TestNode node = cluster.Nodes[0];
         string access =
             $$$"""{"access":{"issuers":[{"name":"ci","issuer":"{{{issuer.Url}}}","audiences":["raftstore"]}]}}""";
@@ -275,7 +275,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     // Source: nats-io/nats-server, issue 8099.
     private async Task ForgetNodeUserAsync()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(launcher, 1);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(launcher, 1);
         cluster.Nodes[0].Kill();
         using TestNode node = new(cluster, cluster.Nodes[0].Name) { Joins = cluster.Nodes[0].ClientAddress };
         string file = cluster.Certificates!.NodeFile;
@@ -296,14 +296,14 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
     /// A node with a stalled log cannot persist a new term, so an election would turn its fault into that of another
     /// check.
     /// </summary>
-    private Task<TestCluster> StartWithStableLeaderAsync() =>
-        TestCluster.StartAsync(launcher, 3, ["--enable-fault-injection", .. TestCluster.LongTimeouts]);
+    private Task<LoopbackCluster> StartWithStableLeaderAsync() =>
+        LoopbackCluster.StartAsync(launcher, 3, ["--enable-fault-injection", .. LoopbackCluster.LongTimeouts]);
 
     private static Task StallAsync(TestNode node) =>
         node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":600000}""");
 
     private static Task SucceedAsync(
-        TestCluster cluster,
+        LoopbackCluster cluster,
         TestNode node,
         HttpMethod method,
         string path,
@@ -314,7 +314,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         );
 
     /// <summary>Runs a node once without <c>--cluster</c>, so that its directory holds a cluster of its own.</summary>
-    private static async Task BootstrapAloneAsync(TestCluster cluster, TestNode node)
+    private static async Task BootstrapAloneAsync(LoopbackCluster cluster, TestNode node)
     {
         using IRunningProgram alone = cluster.Launcher.Start([
             .. node.Arguments.TakeWhile(argument => argument != "--cluster"),

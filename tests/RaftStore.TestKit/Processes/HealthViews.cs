@@ -12,18 +12,18 @@ namespace RaftStore.TestKit.Processes;
 public sealed class HealthViews(string check, string impact, Func<string[], Task<(int Code, string Output)>> kvctl)
 {
     /// <summary>Returns the text of a node's dashboard; null if the test has no browser.</summary>
-    public Func<TestCluster, TestNode, Task<string>>? Dashboard { get; init; }
+    public Func<LoopbackCluster, TestNode, Task<string>>? Dashboard { get; init; }
 
     /// <summary>How long the views may take to agree.</summary>
     public TimeSpan Deadline { get; init; } = Eventually.Deadline;
 
     /// <summary>Waits until all views report that the check fails on a node.</summary>
-    public Task FailAsync(TestCluster cluster, TestNode node) => WaitAsync(cluster, node, fails: true);
+    public Task FailAsync(LoopbackCluster cluster, TestNode node) => WaitAsync(cluster, node, fails: true);
 
     /// <summary>Waits until no view reports the check any more, and the node is ready.</summary>
-    public Task PassAsync(TestCluster cluster, TestNode node) => WaitAsync(cluster, node, fails: false);
+    public Task PassAsync(LoopbackCluster cluster, TestNode node) => WaitAsync(cluster, node, fails: false);
 
-    private Task WaitAsync(TestCluster cluster, TestNode node, bool fails)
+    private Task WaitAsync(LoopbackCluster cluster, TestNode node, bool fails)
     {
         string seen = "";
         return Eventually.HoldsAsync(
@@ -57,7 +57,7 @@ public sealed class HealthViews(string check, string impact, Func<string[], Task
         }
     }
 
-    private async Task<string> KvctlAsync(TestCluster cluster, TestNode node, string command)
+    private async Task<string> KvctlAsync(LoopbackCluster cluster, TestNode node, string command)
     {
         string[] tls = cluster.RootFiles is { } root
             ? ["--cacert", cluster.Certificates!.CaFile, "--cert", $"{root}.crt", "--key", $"{root}.key"]

@@ -3,11 +3,11 @@ namespace RaftStore.TestKit.Processes;
 /// <summary>One node of a cluster. Its name, ports and data directory stay the same over several runs.</summary>
 public sealed class TestNode : IDisposable
 {
-    private readonly TestCluster _cluster;
+    private readonly LoopbackCluster _cluster;
     private readonly List<string> _outputOfEarlierRuns = [];
     private IRunningProgram? _server;
 
-    public TestNode(TestCluster cluster, string name)
+    public TestNode(LoopbackCluster cluster, string name)
     {
         _cluster = cluster;
         Name = name;

@@ -16,7 +16,7 @@ public sealed class CorruptionCheckerTests
     [Fact]
     public void States_Equal_QuarantineNobody()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         for (int i = 0; i < 1100; i++)
         {
@@ -33,7 +33,7 @@ public sealed class CorruptionCheckerTests
     [Fact]
     public void EmptyState_HashedOtherwiseByAnotherBuild_QuarantinesNobody()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode node = cluster[1];
         (cluster[2].IsPaused, cluster[3].IsPaused) = (true, true);
         EntryBatch noOp = EntryBatch.Seal(
@@ -55,7 +55,7 @@ public sealed class CorruptionCheckerTests
         void Receive(Message message)
         {
             byte[] frame = FrameSamples.Bytes(
-                MessageEncoder.Encode(TestCluster.ClusterId, message, out PeerChannel channel)
+                MessageEncoder.Encode(ReplicaCluster.ClusterId, message, out PeerChannel channel)
             );
             Assert.Null(node.Replica.Receive(message.From, channel, frame));
         }
@@ -64,7 +64,7 @@ public sealed class CorruptionCheckerTests
     [Fact]
     public void Follower_StateDiffers_IsQuarantined()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode wrong = cluster.RunUntilLeader() == cluster[1] ? cluster[2] : cluster[1];
         cluster.Commit(cluster.Leader, "a", "1");
         Tampering.Corrupt(cluster, wrong);
@@ -85,7 +85,7 @@ public sealed class CorruptionCheckerTests
     [Fact]
     public void QuarantinedNode_ReadWaitingForARevision_IsRefused()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode wrong = cluster.RunUntilLeader() == cluster[1] ? cluster[2] : cluster[1];
         cluster.Commit(cluster.Leader, "a", "1");
         ValueTask<RefusalReason> waiting = wrong.Replica.WaitForRevisionAsync(5, cluster.NowMs + 60_000);
@@ -104,7 +104,7 @@ public sealed class CorruptionCheckerTests
     [Fact]
     public void Leader_StateDiffers_StepsDown()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode wrong = cluster.RunUntilLeader();
         cluster.Commit(wrong, "a", "1");
         Tampering.Corrupt(cluster, wrong);
@@ -125,7 +125,7 @@ public sealed class CorruptionCheckerTests
     [Fact]
     public void TwoMembers_StatesDiffer_BothStop()
     {
-        TestCluster cluster = new(2);
+        ReplicaCluster cluster = new(2);
         TestNode wrong = cluster.RunUntilLeader();
         cluster.Commit(wrong, "a", "1");
         Tampering.Corrupt(cluster, wrong);

@@ -21,7 +21,7 @@ public sealed class QuarantineTests
     [Fact]
     public void QuarantinedNode_Restarted_StaysQuarantined()
     {
-        TestCluster cluster = Started(out TestNode wrong);
+        ReplicaCluster cluster = Started(out TestNode wrong);
         QuarantineInfo report = wrong.Status.Divergence!;
 
         wrong.Kill();
@@ -40,7 +40,7 @@ public sealed class QuarantineTests
     [Fact]
     public void Mark_DiskFull_IsWrittenOnceThereIsSpace()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode wrong = cluster.Followers[0];
         Tampering.Corrupt(cluster, wrong);
@@ -59,7 +59,7 @@ public sealed class QuarantineTests
     [InlineData(true)]
     public void QuarantinedNode_LeaderKeepsItsWholeLog_AcceptsNoEntriesUntilItHasASnapshot(bool restarts)
     {
-        TestCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
+        ReplicaCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
         for (int i = 0; i < ManyWrites; i++)
         {
             cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes));
@@ -83,7 +83,7 @@ public sealed class QuarantineTests
     [Fact]
     public void QuarantinedNode_LogGrows_KeepsTheLeadersSnapshotAndStaysQuarantined()
     {
-        TestCluster cluster = Started(out TestNode wrong);
+        ReplicaCluster cluster = Started(out TestNode wrong);
         for (int i = 0; i < ManyWrites; i++)
         {
             cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes));
@@ -112,7 +112,7 @@ public sealed class QuarantineTests
     [Fact]
     public void QuarantinedNode_NeededForTheQuorum_PutsGoOnAndADeadVoterCanBeReplaced()
     {
-        TestCluster cluster = Started(out TestNode wrong);
+        ReplicaCluster cluster = Started(out TestNode wrong);
         TestNode leader = cluster.Leader;
         TestNode dead = cluster.Followers.Single(node => node != wrong);
         dead.Kill();
@@ -160,7 +160,7 @@ public sealed class QuarantineTests
     [InlineData(true)]
     public void QuarantinedNode_NeededOnlyAfterItsLogReachedTheLimit_CatchesUpFromASnapshot(bool losesLeader)
     {
-        TestCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
+        ReplicaCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
         for (int i = 0; i < ManyWrites; i++)
         {
             cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes));
@@ -184,7 +184,7 @@ public sealed class QuarantineTests
     [InlineData(true)]
     public void QuarantinedNode_NeededWhenItsLogIsAtTheLimitWithoutLag_ClusterCommitsAgain(bool losesLeader)
     {
-        TestCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
+        ReplicaCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
         cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(1, 4 * SnapshotLogBytes));
         cluster.RunUntil(
             () => wrong.Replica.Core.CommitIndex == cluster.Leader.Replica.Core.CommitIndex,
@@ -204,9 +204,9 @@ public sealed class QuarantineTests
     }
 
     /// <summary>A cluster with some data and one quarantined follower.</summary>
-    private static TestCluster Started(out TestNode wrong, long keptBytes = 0)
+    private static ReplicaCluster Started(out TestNode wrong, long keptBytes = 0)
     {
-        TestCluster cluster = new(
+        ReplicaCluster cluster = new(
             3,
             options => NodeSnapshotTests.Small(options) with { SnapshotLogBytes = SnapshotLogBytes },
             segmentBytes: 256 << 10,

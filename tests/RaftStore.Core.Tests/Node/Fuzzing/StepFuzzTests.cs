@@ -47,7 +47,7 @@ public sealed class StepFuzzTests
     private static (int Taken, bool HasStopped) RunOnce(int run)
     {
         Random random = new(run);
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode victim = random.Next(2) == 0 ? cluster.RunUntilLeader() : cluster[2];
         cluster.Run(random.Next(400));
         int taken = 0;
@@ -146,11 +146,11 @@ public sealed class StepFuzzTests
     {
         if (message is not InstallSnapshot chunk)
         {
-            return FrameSamples.Bytes(MessageEncoder.Encode(TestCluster.ClusterId, message, out channel));
+            return FrameSamples.Bytes(MessageEncoder.Encode(ReplicaCluster.ClusterId, message, out channel));
         }
 
         channel = PeerChannel.Snapshot;
-        FrameEnvelope envelope = new(TestCluster.ClusterId, chunk.From, chunk.To, chunk.Term);
+        FrameEnvelope envelope = new(ReplicaCluster.ClusterId, chunk.From, chunk.To, chunk.Term);
         byte[] metadata = SnapshotChunkCodec.EncodeMetadata(chunk.Snapshot);
         return FrameSamples.Bytes(
             SnapshotChunkCodec.Encode(envelope, metadata, chunk.OffsetBytes, chunk.Data.Length, target =>
@@ -197,7 +197,7 @@ public sealed class StepFuzzTests
             new EntryId(firstIndex, term),
             1234,
             EntryKind.Command,
-            [random.Next(50) == 0 ? new byte[] { 0xEE } : TestCluster.Put("a", "1"), TestCluster.Put("b", "2")]
+            [random.Next(50) == 0 ? new byte[] { 0xEE } : ReplicaCluster.Put("a", "1"), ReplicaCluster.Put("b", "2")]
         );
 
     /// <summary>Mostly near the true value, now and then far off; never negative, which the decoder refuses.</summary>

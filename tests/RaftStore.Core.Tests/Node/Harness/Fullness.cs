@@ -4,7 +4,7 @@ namespace RaftStore.Node.Tests.Harness;
 internal static class Fullness
 {
     /// <summary>Leaves this many bytes on every disk, and writes until a write is refused.</summary>
-    public static void Fill(TestCluster cluster, long freeBytes)
+    public static void Fill(ReplicaCluster cluster, long freeBytes)
     {
         foreach (TestNode node in cluster.Nodes)
         {
@@ -27,7 +27,7 @@ internal static class Fullness
     }
 
     /// <summary>Replaces the disks with larger ones.</summary>
-    public static void End(TestCluster cluster)
+    public static void End(ReplicaCluster cluster)
     {
         foreach (TestNode node in cluster.Nodes)
         {

@@ -18,7 +18,7 @@ internal static class Tampering
     private const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public;
 
     /// <summary>Adds a revision that no write made. The next entry, which is written too, reveals it.</summary>
-    public static void Corrupt(TestCluster cluster, TestNode node)
+    public static void Corrupt(ReplicaCluster cluster, TestNode node)
     {
         cluster.Run(500);
         object state = typeof(KvStore).GetField("_state", Hidden)!.GetValue(node.Replica.Store)!;
@@ -54,7 +54,7 @@ internal static class Tampering
             file.Read(0, whole);
         }
 
-        SnapshotStore store = SnapshotStore.OpenReadOnly(disk, path[..path.LastIndexOf('/')], TestCluster.ClusterId);
+        SnapshotStore store = SnapshotStore.OpenReadOnly(disk, path[..path.LastIndexOf('/')], ReplicaCluster.ClusterId);
         SnapshotFile snapshot = store.Latest!;
         ArrayBufferWriter<byte> content = new();
         using (SnapshotFileReader reader = store.OpenContent(snapshot))
@@ -68,7 +68,9 @@ internal static class Tampering
         byte[] altered = content.WrittenSpan.ToArray();
         altered[^1] ^= 0x20;
         ArrayBufferWriter<byte> rewritten = new();
-        using SnapshotEncoder encoder = new(TestCluster.ClusterId, snapshot.Metadata, bytes => rewritten.Write(bytes));
+        using SnapshotEncoder encoder = new(ReplicaCluster.ClusterId, snapshot.Metadata, bytes =>
+            rewritten.Write(bytes)
+        );
         encoder.Write(altered);
         encoder.Complete();
         Overwrite(disk, path, rewritten.WrittenSpan);
@@ -93,7 +95,7 @@ internal static class Tampering
     }
 
     /// <summary>Corrupts a node, and waits until it has noticed and has written the mark.</summary>
-    public static void Quarantine(TestCluster cluster, TestNode node)
+    public static void Quarantine(ReplicaCluster cluster, TestNode node)
     {
         Corrupt(cluster, node);
         cluster.RunUntil(() => node.Status.Divergence is not null, "the wrong node is quarantined", limitMs: 10_000);

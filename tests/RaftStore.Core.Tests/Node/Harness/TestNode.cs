@@ -12,7 +12,7 @@ using RaftStore.Storage.Wal;
 namespace RaftStore.Node.Tests.Harness;
 
 /// <summary>One machine: a disk, and the node while it runs.</summary>
-internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
+internal sealed class TestNode(ReplicaCluster cluster, NodeId id) : IPeerTransport
 {
     private const string Directory = "data";
 
@@ -78,7 +78,7 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
         {
             Configuration members = JoinedWith ?? cluster.InitialMembers;
             directory.WriteIdentity(
-                new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, members)
+                new NodeIdentity(ReplicaCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, members)
                 {
                     Instance = members.Find(Id)?.Instance ?? 0,
                 }

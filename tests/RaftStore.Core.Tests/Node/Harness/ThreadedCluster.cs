@@ -82,7 +82,7 @@ internal sealed class ThreadedCluster : IDisposable
             DataDirectory directory = _directory = DataDirectory.Open(Disk, "data");
             NodeIdentity identity = directory.Identity
                 ?? new NodeIdentity(
-                    TestCluster.ClusterId,
+                    ReplicaCluster.ClusterId,
                     Id,
                     $"n{Id}",
                     BootstrapPhase.Formed,
@@ -100,7 +100,7 @@ internal sealed class ThreadedCluster : IDisposable
             _log = recovered.Log;
             NodeOptions options = new()
             {
-                Cluster = TestCluster.ClusterId,
+                Cluster = ReplicaCluster.ClusterId,
                 Raft = new RaftOptions
                 {
                     Id = Id,

@@ -10,10 +10,10 @@ namespace RaftStore.Node.Tests.Harness;
 internal static class WholeSnapshot
 {
     /// <summary>A node's current state as a snapshot message.</summary>
-    public static InstallSnapshot Of(TestCluster cluster, TestNode node)
+    public static InstallSnapshot Of(ReplicaCluster cluster, TestNode node)
     {
         using CapturedState captured = cluster.Await(node.Replica.CaptureAsync())!;
-        SnapshotStore store = SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId);
+        SnapshotStore store = SnapshotStore.Open(new MemoryFileSystem(), "snapshots", ReplicaCluster.ClusterId);
         using SnapshotFileWriter writer = store.Create(captured.Metadata);
         captured.Reader.WriteSnapshot(writer);
         SnapshotFile file = writer.Commit();
@@ -23,7 +23,7 @@ internal static class WholeSnapshot
     }
 
     /// <summary>Lets a node's worker receive and check it without telling the event loop yet.</summary>
-    public static void Receive(TestCluster cluster, TestNode node, StoreChunkJob order)
+    public static void Receive(ReplicaCluster cluster, TestNode node, StoreChunkJob order)
     {
         node.Replica.SnapshotWorker.Enqueue(order);
         while (node.Replica.SnapshotWorker.RunOnce(cluster.NowMs)) { }

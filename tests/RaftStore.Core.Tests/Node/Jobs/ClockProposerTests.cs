@@ -17,7 +17,7 @@ public sealed class ClockProposerTests
     [Fact]
     public void Write_FirstOfAClusterOrBetweenTwoTicks_HasItsExactTime()
     {
-        TestCluster cluster = Start(1);
+        ReplicaCluster cluster = Start(1);
         cluster.CreepUntil(() => cluster[1].Status.Role == RaftRole.Leader);
 
         for (int i = 0; i < 5; i++, cluster.Elapse(3))
@@ -31,7 +31,7 @@ public sealed class ClockProposerTests
     [Fact]
     public void Write_AfterAnOutage_HasTheNewLeadersTime()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         WriteAndReadTime(cluster, cluster.RunUntilLeader());
         cluster.Nodes.ForEach(node => node.Kill());
         cluster.Elapse((int)HourMs);
@@ -50,7 +50,7 @@ public sealed class ClockProposerTests
     [InlineData(-HourMs)]
     public void Write_ClockWrongForAWhile_PutsOnlyThatWhileInDoubt(long errorMs)
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         TestNode leader = cluster.RunUntilLeader();
 
         foreach (long currentMs in (long[])[0, errorMs, 0])
@@ -73,7 +73,7 @@ public sealed class ClockProposerTests
     [InlineData(5000)]
     public void Write_ClockAheadBeforeALongerIdleTime_IsInDoubtAfterTheElection(long errorMs)
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         TestNode first = cluster.RunUntilLeader();
         _errorsMs[first.Id] = errorMs;
         WriteAndReadTime(cluster, first);
@@ -94,7 +94,7 @@ public sealed class ClockProposerTests
     [Fact]
     public void Write_OldLeadersEntriesReplacedByAsMany_IsNotInDoubt()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         TestNode first = cluster.RunUntilLeader();
         cluster.Commit(first, "k", "v");
         cluster.Isolate(first);
@@ -118,7 +118,7 @@ public sealed class ClockProposerTests
         Assert.DoesNotContain([2L, 3, 4], first.Replica.View!.IsTimeInDoubt);
     }
 
-    private static long WriteAndReadTime(TestCluster cluster, TestNode node)
+    private static long WriteAndReadTime(ReplicaCluster cluster, TestNode node)
     {
         cluster.Commit(node, "k", "v");
         using KvReader reader = node.Replica.OpenReader()!;
@@ -128,7 +128,7 @@ public sealed class ClockProposerTests
         return attribution.TimeMs;
     }
 
-    private TestCluster Start(int count) =>
+    private ReplicaCluster Start(int count) =>
         new(count, options =>
             options with
             {

@@ -17,7 +17,7 @@ public sealed class JobProposerTests
     [Fact]
     public void Job_OnLeader_ActsOnTheTableOnce()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         JobProposer job = leader.Replica.CreateProposer();
         cluster.RunUntil(() => job.IsFree, "the leader has applied its first entry");
@@ -44,7 +44,7 @@ public sealed class JobProposerTests
     [Fact]
     public void Job_OnFollower_ProposesNothing()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         JobProposer job = cluster.Followers[0].Replica.CreateProposer();
 
@@ -56,7 +56,7 @@ public sealed class JobProposerTests
     [Fact]
     public void Job_LastCommandLost_IsFreeAgainInTheNextTerm()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
         JobProposer job = old.Replica.CreateProposer();
         cluster.RunUntil(() => job.IsFree, "the leader has applied its first entry");
@@ -82,7 +82,7 @@ public sealed class JobProposerTests
     [Fact]
     public void Job_MemoryShort_ProposesOnlyWhatFreesSpace()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         JobProposer job = node.Replica.CreateProposer();
         node.Replica.ReportMemory(isLow: true);

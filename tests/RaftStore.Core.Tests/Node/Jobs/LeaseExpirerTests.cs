@@ -8,7 +8,7 @@ namespace RaftStore.Node.Tests.Jobs;
 /// <summary>Leases end by themselves, on all nodes.</summary>
 public sealed class LeaseExpirerTests
 {
-    private readonly TestCluster _cluster = new(3);
+    private readonly ReplicaCluster _cluster = new(3);
 
     [Fact]
     public void Lease_NotRenewed_EndsInTimeOnEveryNode()
@@ -49,7 +49,7 @@ public sealed class LeaseExpirerTests
             _ = leader
                 .Replica.WriteAsync(
                     new GrantLeaseCommand(0, 3000).Encode(),
-                    _cluster.NowMs + TestCluster.WriteTimeoutMs
+                    _cluster.NowMs + ReplicaCluster.WriteTimeoutMs
                 )
                 .AsTask();
         }
@@ -123,7 +123,7 @@ public sealed class LeaseExpirerTests
     [Fact]
     public void Lease_RenewalWaitsForAPausedLeader_IsRenewed()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         cluster.Await(node.Replica.WriteAsync(new GrantLeaseCommand(1, 2000).Encode(), cluster.NowMs + 1000));
         cluster.Run(500);
@@ -182,7 +182,7 @@ public sealed class LeaseExpirerTests
     public void Lease_CheckpointsAreAlwaysPending_StillEnds(int nodes, int syncMs)
     {
         const int Abandoned = 900;
-        TestCluster cluster = new(nodes);
+        ReplicaCluster cluster = new(nodes);
         TestNode leader = cluster.RunUntilLeader();
         long? grantedMs = null;
         for (int step = 1; grantedMs is null || IsAlive(); step++)
@@ -206,7 +206,7 @@ public sealed class LeaseExpirerTests
         bool IsAlive() => leader.Replica.View!.Table<LeasesView>().Find(Abandoned) is not null;
 
         void Send(ReadOnlyMemory<byte> command) =>
-            _ = leader.Replica.WriteAsync(command, cluster.NowMs + TestCluster.WriteTimeoutMs).AsTask();
+            _ = leader.Replica.WriteAsync(command, cluster.NowMs + ReplicaCluster.WriteTimeoutMs).AsTask();
     }
 
     // The TTL is longer than a new leader's grace period.
@@ -235,7 +235,7 @@ public sealed class LeaseExpirerTests
         _cluster.Nodes.Find(node => node != old && node.Status.Role == Raft.RaftRole.Leader);
 
     private ValueTask<ProposalOutcome> Start(TestNode node, ReadOnlyMemory<byte> command) =>
-        node.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs);
+        node.Replica.WriteAsync(command, _cluster.NowMs + ReplicaCluster.WriteTimeoutMs);
 
     private void Write(TestNode node, ReadOnlyMemory<byte> command) =>
         Assert.Equal(KvStatus.Done, _cluster.Await(Start(node, command)).Result.Status);
@@ -255,7 +255,7 @@ public sealed class LeaseExpirerTests
         ProposalOutcome outcome = _cluster.Await(
             node.Replica.WriteAsync(
                 new GrantLeaseCommand(0, ttlMs).Encode(),
-                _cluster.NowMs + TestCluster.WriteTimeoutMs
+                _cluster.NowMs + ReplicaCluster.WriteTimeoutMs
             )
         );
         Assert.Equal(ttlMs, outcome.Result.Lease?.TtlMs);

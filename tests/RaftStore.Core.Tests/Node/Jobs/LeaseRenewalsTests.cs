@@ -8,7 +8,7 @@ namespace RaftStore.Node.Tests.Jobs;
 /// <summary>Leases that the leader renews in its memory.</summary>
 public sealed class LeaseRenewalsTests
 {
-    private readonly TestCluster _cluster = new(3);
+    private readonly ReplicaCluster _cluster = new(3);
 
     public LeaseRenewalsTests() => _cluster.RunUntilLeader();
 
@@ -88,7 +88,7 @@ public sealed class LeaseRenewalsTests
         {
             Assert.InRange(_cluster.NowMs - renewedMs, 0, 2 * (ttlMs + 10_000 + tenureMs));
             _cluster.Await(
-                _cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + TestCluster.WriteTimeoutMs)
+                _cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + ReplicaCluster.WriteTimeoutMs)
             );
             _cluster.Run(tenureMs);
         }
@@ -119,7 +119,7 @@ public sealed class LeaseRenewalsTests
         );
         Assert.Equal(ids.Length, Leases().All.Count(lease => lease.IsRenewedInMemory));
         _cluster.Await(
-            _cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + TestCluster.WriteTimeoutMs)
+            _cluster.Leader.Replica.TransferLeadershipAsync(default, _cluster.NowMs + ReplicaCluster.WriteTimeoutMs)
         );
 
         _cluster.RunUntil(() => Leases().LeaseCount == 0, "all have ended", limitMs: 5000);
@@ -154,7 +154,7 @@ public sealed class LeaseRenewalsTests
         Assert.Equal(
             KvStatus.Done,
             _cluster
-                .Await(_cluster.Leader.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs))
+                .Await(_cluster.Leader.Replica.WriteAsync(command, _cluster.NowMs + ReplicaCluster.WriteTimeoutMs))
                 .Result.Status
         );
 

@@ -13,7 +13,7 @@ public sealed class NodeHistoryTests
     public void Compact_ThroughAFollower_DropsTheSameOnEveryNode()
     {
         const int Versions = 5_000;
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         WriteMany(cluster, leader, Versions);
         TestNode follower = cluster.Followers[0];
@@ -23,7 +23,7 @@ public sealed class NodeHistoryTests
             .Await(
                 follower.Replica.WriteAsync(
                     CompactCommand.Encode(Versions - 9),
-                    cluster.NowMs + TestCluster.WriteTimeoutMs
+                    cluster.NowMs + ReplicaCluster.WriteTimeoutMs
                 )
             )
             .Result;
@@ -44,13 +44,13 @@ public sealed class NodeHistoryTests
     [Fact]
     public void Compact_FollowerRestartedMidway_HasTheSameState()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         WriteMany(cluster, leader, 5_000);
         TestNode follower = cluster.Followers[0];
         ValueTask<ProposalOutcome> compact = leader.Replica.WriteAsync(
             CompactCommand.Encode(5_001),
-            cluster.NowMs + TestCluster.WriteTimeoutMs
+            cluster.NowMs + ReplicaCluster.WriteTimeoutMs
         );
         Assert.Equal(KvStatus.Done, cluster.Await(compact).Result.Status);
         cluster.Run(50);
@@ -68,7 +68,7 @@ public sealed class NodeHistoryTests
     [Fact]
     public void Compact_CompactedOrFutureRevision_IsRefused()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         cluster.Commit(node, "a", "1");
         Assert.Equal(KvStatus.FutureRevision, Compact(3));
@@ -78,7 +78,10 @@ public sealed class NodeHistoryTests
         KvStatus Compact(long revision) =>
             cluster
                 .Await(
-                    node.Replica.WriteAsync(CompactCommand.Encode(revision), cluster.NowMs + TestCluster.WriteTimeoutMs)
+                    node.Replica.WriteAsync(
+                        CompactCommand.Encode(revision),
+                        cluster.NowMs + ReplicaCluster.WriteTimeoutMs
+                    )
                 )
                 .Result.Status;
     }
@@ -86,7 +89,7 @@ public sealed class NodeHistoryTests
     [Fact]
     public void History_ExpiredInAnIdleCluster_IsDropped()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         WriteMany(cluster, node, 1_500);
         cluster.Await(node.Replica.WriteAsync(StoreWriting.Setting("historyAge", 600_000), cluster.NowMs + 1000));
@@ -104,7 +107,7 @@ public sealed class NodeHistoryTests
     [Fact]
     public void History_LeaderWithoutAQuorum_AppendsOneEntryAndNoMore()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         WriteMany(cluster, leader, 1_500);
         long durable = leader.Status.DurableIndex;
@@ -117,7 +120,7 @@ public sealed class NodeHistoryTests
         Assert.Single(cluster.Nodes.Select(node => node.Replica.View!.Hash).Distinct());
     }
 
-    private static void WriteMany(TestCluster cluster, TestNode node, int count)
+    private static void WriteMany(ReplicaCluster cluster, TestNode node, int count)
     {
         for (int written = 0; written < count; written += 100)
         {

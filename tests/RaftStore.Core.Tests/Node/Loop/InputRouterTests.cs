@@ -6,7 +6,7 @@ namespace RaftStore.Node.Tests.Loop;
 
 public sealed class InputRouterTests
 {
-    private readonly TestNode _node = new TestCluster(3).Nodes[0];
+    private readonly TestNode _node = new ReplicaCluster(3).Nodes[0];
 
     [Fact]
     public void Dispatch_TypeWantedByTwoComponents_GoesToBothInOrder()

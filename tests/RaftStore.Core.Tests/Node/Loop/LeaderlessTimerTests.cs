@@ -8,7 +8,7 @@ public sealed class LeaderlessTimerTests
     [Fact]
     public void Write_NoLeaderForLong_IsRefusedAtOnceUntilThereIsOne()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode cut = cluster.RunUntilLeader();
         cluster.Isolate(cut);
         cluster.Run(3000);

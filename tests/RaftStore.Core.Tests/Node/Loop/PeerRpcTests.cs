@@ -7,7 +7,7 @@ namespace RaftStore.Node.Tests.Loop;
 
 public sealed class PeerRpcTests
 {
-    private readonly TestCluster _cluster = new(3);
+    private readonly ReplicaCluster _cluster = new(3);
     private readonly TestNode _leader;
     private readonly TestNode _asking;
     private ClusterStatusRequest? _request;
@@ -17,7 +17,7 @@ public sealed class PeerRpcTests
     {
         _leader = _cluster.RunUntilLeader();
         _asking = _cluster.Followers[0];
-        FrameDecoder decoder = new(TestCluster.ClusterId, _leader.Id);
+        FrameDecoder decoder = new(ReplicaCluster.ClusterId, _leader.Id);
         _cluster.Filter = (from, to, channel, frame) =>
         {
             if (to == _leader.Id && decoder.TryDecode(from, channel, frame, out Message? message) is null)
@@ -62,7 +62,7 @@ public sealed class PeerRpcTests
             )
         );
         _cluster.Settle();
-        Assert.True(TestCluster.Result(call).FromLeader);
+        Assert.True(ReplicaCluster.Result(call).FromLeader);
     }
 
     private void Respond(Message response) =>
@@ -70,6 +70,6 @@ public sealed class PeerRpcTests
             response.From,
             response.To,
             PeerChannel.Control,
-            MessageEncoder.Encode(TestCluster.ClusterId, response, out _)
+            MessageEncoder.Encode(ReplicaCluster.ClusterId, response, out _)
         );
 }

@@ -22,7 +22,7 @@ public sealed class AdminRouterTests
     [Fact]
     public void Change_LeaderDiesBeforeReceivingIt_IsDoneByTheNext()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode lost = cluster.RunUntilLeader();
         TestNode asked = cluster.Followers[0];
         lost.IsPaused = true;
@@ -42,7 +42,7 @@ public sealed class AdminRouterTests
     [InlineData(true)]
     public void Request_Repeated_IsDoneOnce(bool restarts)
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode asked = cluster.Followers[0];
         (PeerChannel Channel, byte[] Frame)? request = null;
@@ -82,7 +82,7 @@ public sealed class AdminRouterTests
     public void Addition_NamelessWithALongAddress_IsDoneThroughAFollowerAndStaysNameless()
     {
         const string Address = "etcd-3.etcd-headless.my-production-namespace.svc.cluster.local:2380";
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
 
         LearnerAddition addition = Newcomer with { Name = Address, PeerAddress = Address };
@@ -103,7 +103,7 @@ public sealed class AdminRouterTests
     [Fact]
     public void Removal_RemainingVotersDiskHangs_IsRefused()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         cluster.Run(500);
         cluster.Followers[0].IsDiskStalled = true;
@@ -125,7 +125,7 @@ public sealed class AdminRouterTests
     [MemberData(nameof(Kinds))]
     public void Change_LeaderDiesAfterDoingIt_IsFoundDone(string kind)
     {
-        TestCluster cluster = new(5);
+        ReplicaCluster cluster = new(5);
         TestNode lost = cluster.RunUntilLeader();
         TestNode asked = cluster.Followers[0];
         TestNode other = cluster.Followers[1];
@@ -159,7 +159,7 @@ public sealed class AdminRouterTests
     [Fact]
     public void Change_LeaderDeposedBeforeCommitting_IsDoneByTheNext()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode deposed = cluster.RunUntilLeader();
         cluster.Isolate(deposed);
         Configuration before = deposed.Status.Configuration;
@@ -182,7 +182,7 @@ public sealed class AdminRouterTests
     [Fact]
     public void Change_LeaderDiesWithoutSuccessor_IsUnknown()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode lost = cluster.RunUntilLeader();
         TestNode asked = cluster.Followers[0];
         lost.IsPaused = true;

@@ -9,7 +9,7 @@ public sealed class PlacementPublisherTests
     [Fact]
     public void Start_WithoutPlacement_WritesNoConfiguration()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         cluster.Run(3000);
 
@@ -20,7 +20,7 @@ public sealed class PlacementPublisherTests
     public void Restart_WithOtherFlags_ReplacesAndRemovesThePlacement()
     {
         (string Zone, int Priority) flags = ("a", -1);
-        TestCluster cluster = new(3, options =>
+        ReplicaCluster cluster = new(3, options =>
             options.Raft.Id.Value == 2 ? options with { Placement = new(flags.Zone, flags.Priority) } : options
         );
         foreach ((string, int) next in new[] { ("a", -1), ("b", -1), ("b", -2), ("", 0) })
@@ -44,7 +44,7 @@ public sealed class PlacementPublisherTests
     public void Placement_FirstRequestIsLost_IsPublishedLater()
     {
         string zone = "";
-        TestCluster cluster = new(3, options => options with { Placement = new(zone) });
+        ReplicaCluster cluster = new(3, options => options with { Placement = new(zone) });
         TestNode leader = cluster.RunUntilLeader();
         TestNode moved = cluster.Followers[0];
         zone = "b";
@@ -62,7 +62,7 @@ public sealed class PlacementPublisherTests
     [Fact]
     public void Change_WhileEveryNodePublishes_Succeeds()
     {
-        TestCluster cluster = new(7, options => options with { Placement = new("a") });
+        ReplicaCluster cluster = new(7, options => options with { Placement = new("a") });
         cluster.CreepUntil(() => cluster.LeaderOrNull is { } leader && leader.Replica.Core.ConfigurationIndex > 0);
         LearnerAddition added = new("n9", "h:9", "", AutoPromote: true, NodeId.None, Instance: 0)
         {

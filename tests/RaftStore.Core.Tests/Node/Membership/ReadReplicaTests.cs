@@ -11,7 +11,7 @@ public sealed class ReadReplicaTests
     [Fact]
     public void ReadReplicas_AllCorruptInTheSameWay_DoNotOutvoteTheVoter()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode voter = cluster.RunUntilLeader();
         TestNode[] replicas = [Join(cluster), Join(cluster)];
         Array.ForEach(replicas, replica => Tampering.Corrupt(cluster, replica));
@@ -30,7 +30,7 @@ public sealed class ReadReplicaTests
     [InlineData(false)]
     public void ReadReplica_FrozenOrShortOfMemory_HoldsBackNeitherLogNorQuota(bool isFrozen)
     {
-        TestCluster cluster = new(3, segmentBytes: 128 << 10, keptBytes: 1 << 30, adjust: options =>
+        ReplicaCluster cluster = new(3, segmentBytes: 128 << 10, keptBytes: 1 << 30, adjust: options =>
             options with
             {
                 Raft = new RaftOptions
@@ -75,7 +75,7 @@ public sealed class ReadReplicaTests
     [Fact]
     public void ReadReplica_OutOfMemory_GetsOneSnapshotOnceTheStoreFits()
     {
-        TestCluster cluster = new(1, options =>
+        ReplicaCluster cluster = new(1, options =>
             options with
             {
                 MemoryQuotaBytes = options.Raft.Id.Value == 1 ? 1 << 30 : 16 << 10,
@@ -102,7 +102,7 @@ public sealed class ReadReplicaTests
         cluster.RunUntilCaughtUp(replica);
     }
 
-    private static TestNode Join(TestCluster cluster)
+    private static TestNode Join(ReplicaCluster cluster)
     {
         cluster.RunUntil(() => cluster.Leader.Replica.View!.AppliedIndex > 0, "the leader has committed an entry");
         NodeId id = cluster.Leader.Status.Configuration.NextId;

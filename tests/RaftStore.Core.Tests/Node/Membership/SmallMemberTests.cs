@@ -14,11 +14,11 @@ public sealed class SmallMemberTests
 
     // By member id.
     private readonly long[] _quotas = [0, Large, Large, Large, Small];
-    private readonly TestCluster _cluster;
+    private readonly ReplicaCluster _cluster;
 
     public SmallMemberTests()
     {
-        _cluster = new TestCluster(3, options => options with { MemoryQuotaBytes = _quotas[options.Raft.Id.Value] });
+        _cluster = new ReplicaCluster(3, options => options with { MemoryQuotaBytes = _quotas[options.Raft.Id.Value] });
         _cluster.RunUntilLeader();
         Assert.Equal(KvStatus.Done, Put("first", StoreBytes));
     }

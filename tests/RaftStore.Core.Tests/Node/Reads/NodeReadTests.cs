@@ -10,7 +10,7 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_OnEveryNodeAfterAWrite_SeesIt()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         for (int i = 0; i < 5; i++)
         {
@@ -26,7 +26,7 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_FollowerAppliesLate_WaitsForTheIndex()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, to, channel, _) => to != follower.Id || channel != PeerChannel.Bulk;
@@ -45,14 +45,14 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_ManyWaiting_ShareOneConfirmation()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         long before = leader.Replica.Counters.ReadRounds;
 
         List<ValueTask<RefusalReason>> reads = [.. Enumerable.Range(0, 500).Select(_ => Confirm(cluster, leader))];
         cluster.Settle();
 
-        Assert.All(reads, read => Assert.Equal(RefusalReason.None, TestCluster.Result(read)));
+        Assert.All(reads, read => Assert.Equal(RefusalReason.None, ReplicaCluster.Result(read)));
         Assert.Equal(before + 1, leader.Replica.Counters.ReadRounds);
         Assert.Equal(500, leader.Replica.Counters.ConfirmedReads);
     }
@@ -60,7 +60,7 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_DuringAConfirmation_WaitsForTheNext()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         bool holdsBack = true;
         List<(NodeId From, byte[] Frame)> held = [];
@@ -83,7 +83,7 @@ public sealed class NodeReadTests
         held.ForEach(item => cluster.Replay(item.From, leader.Id, PeerChannel.Control, item.Frame));
         held.Clear();
         cluster.Settle();
-        Assert.Equal(RefusalReason.None, TestCluster.Result(first));
+        Assert.Equal(RefusalReason.None, ReplicaCluster.Result(first));
         Assert.False(second.IsCompleted);
 
         holdsBack = false;
@@ -93,7 +93,7 @@ public sealed class NodeReadTests
     [Fact]
     public void WaitForRevision_FollowerAppliesLate_CompletesOnceApplied()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, to, channel, _) => to != follower.Id || channel != PeerChannel.Bulk;
@@ -119,41 +119,44 @@ public sealed class NodeReadTests
 
         Assert.False(waits[3].IsCompleted);
         Assert.Equal(RefusalReason.TimedOut, cluster.Await(waits[3]));
-        Assert.Equal(RefusalReason.None, TestCluster.Result(follower.Replica.WaitForRevisionAsync(4, cluster.NowMs)));
+        Assert.Equal(
+            RefusalReason.None,
+            ReplicaCluster.Result(follower.Replica.WaitForRevisionAsync(4, cluster.NowMs))
+        );
         Assert.Equal(0, follower.Replica.Waiters);
     }
 
     [Fact]
     public void WaitForRevision_NodeStops_IsRefused()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         ValueTask<RefusalReason> wait = node.Replica.WaitForRevisionAsync(9, cluster.NowMs + 20_000);
         cluster.Run(20);
 
         node.Replica.AbandonWaiters();
 
-        Assert.Equal(RefusalReason.ShuttingDown, TestCluster.Result(wait));
+        Assert.Equal(RefusalReason.ShuttingDown, ReplicaCluster.Result(wait));
     }
 
     // Defect: after any watch, SIGTERM took up to ten seconds.
     [Fact]
     public void WaitForRevision_ShutdownBegins_DoesNotDelayIt()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         ValueTask<RefusalReason> wait = node.Replica.WaitForRevisionAsync(9, cluster.NowMs + 20_000);
 
         node.Replica.BeginShutdown();
         cluster.Run(50);
 
-        Assert.Equal(RefusalReason.ShuttingDown, TestCluster.Result(wait));
+        Assert.Equal(RefusalReason.ShuttingDown, ReplicaCluster.Result(wait));
     }
 
     [Fact]
     public void ConfirmRead_LeaderWithoutAQuorum_TimesOut()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         cluster.Isolate(leader);
 
@@ -169,7 +172,7 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_IsolatedOldLeader_NeverServesStaleData()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
         cluster.Commit(old, "a", "old");
         cluster.Isolate(old);
@@ -189,7 +192,7 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_RequestLost_IsRepeatedWithAnotherId()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         HashSet<string> ids = [];
@@ -211,7 +214,7 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_NoLeader_WaitsForOne()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
 
         Assert.Equal(RefusalReason.None, cluster.Await(Confirm(cluster, cluster[2])));
     }
@@ -219,7 +222,7 @@ public sealed class NodeReadTests
     [Fact]
     public void ConfirmRead_AfterARestart_UsesNewIds()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         HashSet<string> ids = [];
@@ -238,7 +241,7 @@ public sealed class NodeReadTests
     [Fact]
     public void DescribeCluster_OnAFollower_AsksTheLeader()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         cluster.Commit(leader, "a", "1");
         cluster.Run(300);
@@ -262,7 +265,7 @@ public sealed class NodeReadTests
     [Fact]
     public void DescribeCluster_NoLeader_UsesTheNodesOwnView()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
 
         ClusterView view = cluster.Await(cluster[2].Replica.DescribeClusterAsync(cluster.NowMs + TimeoutMs));
 
@@ -274,7 +277,7 @@ public sealed class NodeReadTests
     [Fact]
     public void DescribeCluster_LeaderSilent_FallsBackSoon()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsPaused = true;
         cluster.Followers[1].IsPaused = true;
@@ -289,7 +292,7 @@ public sealed class NodeReadTests
     [Fact]
     public void Status_NewLeader_NamesItOnceItsFirstEntryIsApplied()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         bool sawUnestablished = false;
         cluster.Filter = (_, _, _, _) =>
         {
@@ -309,7 +312,7 @@ public sealed class NodeReadTests
     [Fact]
     public void Status_OfAFollower_BoundsItsStaleness()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         cluster.Run(1000);
         TestNode follower = cluster.Followers[0];
@@ -320,6 +323,6 @@ public sealed class NodeReadTests
         Assert.InRange(cluster.NowMs - follower.Status.FreshAsOfMs, 2000, 2400);
     }
 
-    private static ValueTask<RefusalReason> Confirm(TestCluster cluster, TestNode node) =>
+    private static ValueTask<RefusalReason> Confirm(ReplicaCluster cluster, TestNode node) =>
         node.Replica.ConfirmReadAsync(cluster.NowMs + TimeoutMs);
 }

@@ -11,7 +11,8 @@ using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using RaftStore.Storage.Tests;
+using RaftStore.Storage.Tests.Files;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Recovery;

@@ -19,7 +19,7 @@ public sealed class NodeRecoveryTests
     [Fact]
     public void Recover_UsedNode_AppliesCommittedEntriesBeforeItRuns()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         for (int i = 0; i < 40; i++)
         {

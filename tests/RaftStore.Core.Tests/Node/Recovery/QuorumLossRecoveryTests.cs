@@ -20,7 +20,7 @@ public sealed class QuorumLossRecoveryTests
     [Fact]
     public void QuorumLossRecovery_OfAFollower_HasAcknowledgedWrites()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         for (int i = 1; i <= 30; i++)
         {
@@ -52,7 +52,7 @@ public sealed class QuorumLossRecoveryTests
     [Fact]
     public void QuorumLossRecovery_OfACutOffLeader_KeepsUncertainWrites()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         cluster.Commit(leader, "a", "acknowledged");
         cluster.Isolate(leader);

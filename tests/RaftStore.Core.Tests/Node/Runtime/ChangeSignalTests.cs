@@ -9,7 +9,7 @@ public sealed class ChangeSignalTests
     [Fact]
     public async Task WaitUntil_WriteApplied_ChecksAgainOutsideTheEventLoop()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         long revision = node.Replica.View!.Revision;
         using ThreadLocal<bool> isEventLoop = new();
@@ -32,7 +32,7 @@ public sealed class ChangeSignalTests
     [Fact]
     public async Task WaitUntil_ChangeDuringTheCheck_IsNotMissed()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         int checks = 0;
 
@@ -47,7 +47,7 @@ public sealed class ChangeSignalTests
     [Fact]
     public async Task WaitUntil_IdleCluster_IsWokenOnlyByTheShutdown()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         cluster.Run(5000);
         int checks = 0;
@@ -66,7 +66,7 @@ public sealed class ChangeSignalTests
     [Fact]
     public async Task WaitUntil_TimeoutOrCancellation_ReturnsFalse()
     {
-        TestNode node = new TestCluster(1).RunUntilLeader();
+        TestNode node = new ReplicaCluster(1).RunUntilLeader();
         using CancellationTokenSource caller = new();
         Task<bool> cancelled = node.Replica.WaitUntilAsync(
             () => false,

@@ -14,14 +14,14 @@ public sealed class HeldAcknowledgementTests
 {
     private static readonly NodeId FirstLeader = new(1);
     private static readonly NodeId SecondLeader = new(3);
-    private readonly TestCluster _cluster = new(3);
+    private readonly ReplicaCluster _cluster = new(3);
     private readonly List<AppendEntriesResponse> _acknowledged = [];
 
     public HeldAcknowledgementTests() =>
         _cluster.Filter = (from, to, channel, frame) =>
         {
             Assert.Null(
-                new FrameDecoder(TestCluster.ClusterId, to).TryDecode(from, channel, frame, out Message? message)
+                new FrameDecoder(ReplicaCluster.ClusterId, to).TryDecode(from, channel, frame, out Message? message)
             );
             if (message is AppendEntriesResponse { Success: true } response)
             {
@@ -80,7 +80,7 @@ public sealed class HeldAcknowledgementTests
             [.. batches],
             LeaderCommit: 0
         );
-        PeerFrame frame = MessageEncoder.Encode(TestCluster.ClusterId, append, out PeerChannel channel);
+        PeerFrame frame = MessageEncoder.Encode(ReplicaCluster.ClusterId, append, out PeerChannel channel);
         Assert.Null(follower.Receive(leader, channel, FrameSamples.Bytes(frame)));
         follower.RunOnce(_cluster.NowMs);
     }

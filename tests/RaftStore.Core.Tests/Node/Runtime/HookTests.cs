@@ -18,7 +18,7 @@ public sealed class HookTests
     public void Observer_Write_GetsItsSyncCommitAndApplyDurations()
     {
         RecordingObserver observer = new();
-        TestCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 100);
+        ReplicaCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 100);
         TestNode leader = cluster.RunUntilLeader();
         observer.Commits.Clear();
         observer.Applies.Clear();
@@ -41,7 +41,7 @@ public sealed class HookTests
     public void Observer_SlowEntry_GetsItsIndexAndAccount()
     {
         RecordingObserver observer = new();
-        TestCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 50_000);
+        ReplicaCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 50_000);
         TestNode leader = cluster.RunUntilLeader();
         AuthAccount ada = new(
             "ada",
@@ -73,7 +73,7 @@ public sealed class HookTests
     public void Observer_ProposalOverwritten_GetsNoCommit()
     {
         RecordingObserver observer = new();
-        TestCluster cluster = new(3, options => options with { Observer = observer });
+        ReplicaCluster cluster = new(3, options => options with { Observer = observer });
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
         Assert.Equal(WriteCertainty.Unknown, cluster.Await(cluster.Write(old, "a", "1")).Certainty);
@@ -92,7 +92,7 @@ public sealed class HookTests
     public void Observer_FollowerDown_GetsRoundTripsToTheOtherAndFailuresForIt()
     {
         RecordingObserver observer = new();
-        TestCluster cluster = new(3, options => options with { Observer = observer, MemoryQuotaBytes = 1 << 30 });
+        ReplicaCluster cluster = new(3, options => options with { Observer = observer, MemoryQuotaBytes = 1 << 30 });
         cluster.RunUntilLeader();
         (TestNode down, TestNode up) = (cluster.Followers[0], cluster.Followers[1]);
         down.Kill();
@@ -108,7 +108,7 @@ public sealed class HookTests
     public void Tuning_SnapshotInstalled_CollectsOnce()
     {
         RecordingTuning tuning = new();
-        TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
+        ReplicaCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         using NodeRuntime notStarted = new(behind.Replica, behind.Log, Supervisors.Strict(), tuning: tuning);
 
         cluster.Heal();
@@ -144,7 +144,7 @@ public sealed class HookTests
             .. Enumerable
                 .Range(0, 8)
                 .Select(_ =>
-                    leader.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 600_000).AsTask()
+                    leader.Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 600_000).AsTask()
                 ),
         ];
 

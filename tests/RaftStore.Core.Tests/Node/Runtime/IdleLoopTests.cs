@@ -10,7 +10,7 @@ public sealed class IdleLoopTests
     [Fact]
     public void Loop_Idle_SkipsMostTicks()
     {
-        TestCluster cluster = Idle(sleeps: true);
+        ReplicaCluster cluster = Idle(sleeps: true);
         (TestNode follower, long term) = (cluster.Followers[0], cluster.Leader.Status.Term);
         int before = follower.Iterations;
 
@@ -47,7 +47,10 @@ public sealed class IdleLoopTests
         {
             Replica leader = cluster.Leader.Replica;
             cluster.Await(
-                leader.WriteAsync(new GrantLeaseCommand(0, 2345).Encode(), cluster.NowMs + TestCluster.WriteTimeoutMs)
+                leader.WriteAsync(
+                    new GrantLeaseCommand(0, 2345).Encode(),
+                    cluster.NowMs + ReplicaCluster.WriteTimeoutMs
+                )
             );
             Assert.True(leader.Store!.HasExpiringLeases);
             cluster.RunUntil(() => !leader.Store.HasExpiringLeases, "the lease ends");
@@ -62,7 +65,7 @@ public sealed class IdleLoopTests
     [Fact]
     public void Follower_PausedBeyondItsSleep_KeepsItsLeader()
     {
-        TestCluster cluster = Idle(sleeps: true);
+        ReplicaCluster cluster = Idle(sleeps: true);
         TestNode follower = cluster.Followers[0];
         follower.IsPaused = true;
         cluster.Run(5000);
@@ -74,20 +77,20 @@ public sealed class IdleLoopTests
         Assert.Equal((term, cluster.Leader.Id), (follower.Status.Term, follower.Status.Leader));
     }
 
-    private static void AssertSameDuration(Action<TestCluster> scenario) =>
+    private static void AssertSameDuration(Action<ReplicaCluster> scenario) =>
         Assert.Equal(Measure(scenario, sleeps: false), Measure(scenario, sleeps: true));
 
-    private static long Measure(Action<TestCluster> scenario, bool sleeps)
+    private static long Measure(Action<ReplicaCluster> scenario, bool sleeps)
     {
-        TestCluster cluster = Idle(sleeps);
+        ReplicaCluster cluster = Idle(sleeps);
         long beforeMs = cluster.NowMs;
         scenario(cluster);
         return cluster.NowMs - beforeMs;
     }
 
-    private static TestCluster Idle(bool sleeps)
+    private static ReplicaCluster Idle(bool sleeps)
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         cluster.Nodes.ForEach(node => node.MaxSleepMs = sleeps ? int.MaxValue : 10);
         cluster.Run(2030);

@@ -11,7 +11,7 @@ public sealed class LostFilesTests
     [InlineData(3)]
     public void AllFiles_DeletedOnEveryNodeUnderWrites_SurviveARestart(int nodes)
     {
-        TestCluster cluster = new(nodes);
+        ReplicaCluster cluster = new(nodes);
         cluster.Commit(cluster.RunUntilLeader(), "before", "1");
 
         cluster.Nodes.ForEach(node => node.Disk.Paths.ToList().ForEach(node.Disk.Delete));
@@ -32,7 +32,7 @@ public sealed class LostFilesTests
     [Fact]
     public void Leader_DirectoryIsGone_NeitherLeadsNorVotesUntilItIsBack()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode lost = cluster.RunUntilLeader();
         cluster.Commit(lost, "a", "1");
 
@@ -58,7 +58,7 @@ public sealed class LostFilesTests
     [Fact]
     public void Followers_DirectoriesAreGone_NothingIsAcknowledgedButTheStateCanBeSaved()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         IReadOnlyList<TestNode> followers = cluster.Followers;
         cluster.Commit(leader, "a", "1");
@@ -72,7 +72,7 @@ public sealed class LostFilesTests
         Assert.Equal(leader.Replica.View!.Hash, state!.View.Hash);
     }
 
-    private static void MoveAway(TestCluster cluster, TestNode node)
+    private static void MoveAway(ReplicaCluster cluster, TestNode node)
     {
         node.Disk.Rename("data", "away");
         cluster.Run(200);

@@ -13,7 +13,7 @@ public sealed class MemoryTests
     public void Quota_FollowsTheSmallestVoter_AndDoesNotRiseWhileThatIsAway()
     {
         long smallest = 1 << 20;
-        TestCluster cluster = new(3, options =>
+        ReplicaCluster cluster = new(3, options =>
             options with
             {
                 MemoryQuotaBytes = options.Raft.Id.Value == 3 ? smallest : 9 << 20,
@@ -43,7 +43,13 @@ public sealed class MemoryTests
     [InlineData(ReaderKind.Node)]
     public void Writes_WhileAReaderFillsTheMemory_WaitAndAreNotRefused(ReaderKind kind)
     {
-        TestCluster cluster = new(1, options => options with { MemoryQuotaBytes = 1 << 20, MaxStoreBytes = 4 << 20 });
+        ReplicaCluster cluster = new(1, options =>
+            options with
+            {
+                MemoryQuotaBytes = 1 << 20,
+                MaxStoreBytes = 4 << 20,
+            }
+        );
         TestNode node = cluster.RunUntilLeader();
         cluster.RunUntil(() => node.Replica.View!.Limits.EffectiveQuotaBytes == 1 << 20, "it has its quota");
         using KvReader reader = node.Replica.OpenReader(kind)!;
@@ -74,7 +80,7 @@ public sealed class MemoryTests
     [Fact]
     public void Snapshot_ShortLogThatIsSlowToReplay_IsTaken()
     {
-        TestCluster cluster = new(1, options => options with { SnapshotSteps = 150 });
+        ReplicaCluster cluster = new(1, options => options with { SnapshotSteps = 150 });
         TestNode node = cluster.RunUntilLeader();
         for (int i = 0; i < 50; i++)
         {

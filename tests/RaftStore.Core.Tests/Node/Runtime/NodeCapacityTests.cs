@@ -14,7 +14,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void DeletionAndCompaction_EveryDiskFull_FreeSpace()
     {
-        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(3, segmentBytes: 256 << 10);
         cluster.RunUntilLeader();
         Fullness.Fill(cluster, freeBytes: 200 << 10);
         Assert.All(Enumerable.Range(0, 50), i =>
@@ -41,7 +41,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void Leader_DiskFull_TransfersLeadershipToAVoterWithCapacity()
     {
-        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(3, segmentBytes: 256 << 10);
         TestNode full = cluster.RunUntilLeader();
         full.Disk.CapacityBytes = full.Disk.UsedBytes;
         long term = full.Status.Term;
@@ -66,7 +66,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void Leader_ShortOfMemory_TransfersLeadership()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode low = cluster.RunUntilLeader();
         low.Replica.ReportMemory(isLow: true);
         cluster.RunUntilReplaced(low);
@@ -96,7 +96,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void EveryVoter_ShortOfMemory_OneStillLeads()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
         Assert.All(cluster.Nodes, node => node.Replica.ReportMemory(isLow: true));
         cluster.Run(10_000);
@@ -111,7 +111,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void DeletionAndCompaction_OneDiskFullAndAMemberAway_FreeSpace()
     {
-        TestCluster cluster = new(3, WithShortWindow, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(3, WithShortWindow, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
         TestNode away = cluster.Followers[0];
         foreach (TestNode node in cluster.Followers)
@@ -145,7 +145,7 @@ public sealed class NodeCapacityTests
     [InlineData(9)]
     public void FullDisk_AFifthDeleted_AcceptsPutsAgain(int freeMiB)
     {
-        TestCluster cluster = new(1, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(1, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = node.Disk.UsedBytes + (freeMiB << 20);
         int count = 0;
@@ -172,7 +172,7 @@ public sealed class NodeCapacityTests
     [InlineData(9)]
     public void FullDisks_SnapshotsSlowerThanWrites_AQuarterDeletedIsEnough(int freeMiB)
     {
-        TestCluster cluster = new(
+        ReplicaCluster cluster = new(
             3,
             options => new NodeOptions
             {
@@ -219,7 +219,7 @@ public sealed class NodeCapacityTests
     [InlineData(8_000_000)]
     public void DeadMember_LogKeptForIt_FillsNoDisk(long capacityBytes)
     {
-        TestCluster cluster = new(
+        ReplicaCluster cluster = new(
             3,
             options => new NodeOptions
             {
@@ -258,7 +258,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void Member_WithoutSpaceForTheSnapshot_GetsASmallerOneAfterDeletions()
     {
-        TestCluster cluster = new(
+        ReplicaCluster cluster = new(
             3,
             options => WithShortWindow(options, snapshotLogBytes: 256 << 10),
             segmentBytes: 256 << 10
@@ -294,11 +294,11 @@ public sealed class NodeCapacityTests
     [InlineData(3, false)]
     public void History_OutgrowsASmallDisk_GivesWayBeforeAPutIsRefused(int nodes, bool hasUsers)
     {
-        TestCluster cluster = new(nodes, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(nodes, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
         Assert.All(nodes == 1 ? cluster.Nodes : cluster.Followers, node => node.Disk.CapacityBytes = 6 << 20);
         Assert.Equal(KvStatus.Done, Do(cluster, new AuthChange(0, hasUsers).ToBytes()).Result.Status);
-        byte[] put = Guards.As(AuthAccount.ClusterNumber, TestCluster.Put("k", new string('x', 4000))).ToArray();
+        byte[] put = Guards.As(AuthAccount.ClusterNumber, ReplicaCluster.Put("k", new string('x', 4000))).ToArray();
 
         for (int i = 0; i < 1200; i++)
         {
@@ -322,7 +322,7 @@ public sealed class NodeCapacityTests
     [InlineData(700)]
     public void History_OnADiskOfAFewSegments_NeverStopsPutsForGood(int diskKibibytes)
     {
-        TestCluster cluster = new(1, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(1, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = diskKibibytes << 10;
 
@@ -344,7 +344,7 @@ public sealed class NodeCapacityTests
     [InlineData(1, 0)]
     public void History_AnotherProgramFillsOneDisk_IsKept(int nodes, int freeBytes)
     {
-        TestCluster cluster = new(nodes, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(nodes, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
         Assert.All(Enumerable.Range(0, 300), _ => cluster.Await(cluster.Write(leader, "k", new string('x', 4000))));
         cluster.Run(100);
@@ -363,7 +363,7 @@ public sealed class NodeCapacityTests
     [InlineData(true, 5_000)]
     public void History_OneDiskIsSmallAndAnotherVoterRestarts_IsKept(bool isLeader, int downMs)
     {
-        TestCluster cluster = StartWithHistoryTooLargeForOneFollower();
+        ReplicaCluster cluster = StartWithHistoryTooLargeForOneFollower();
         TestNode away = isLeader ? cluster.Leader : cluster.Followers[1];
 
         away.Kill();
@@ -377,7 +377,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void History_FillsASmallDiskWhileAnotherVoterStaysDown_GivesWay()
     {
-        TestCluster cluster = StartWithHistoryTooLargeForOneFollower();
+        ReplicaCluster cluster = StartWithHistoryTooLargeForOneFollower();
         TestNode small = cluster.Followers[0];
 
         cluster.Followers[1].Kill();
@@ -392,7 +392,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void History_SmallBesideKeysThatFillTheDisk_IsKept()
     {
-        TestCluster cluster = new(1, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(1, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
         cluster.Commit(node, "large", new string('x', 200_000));
         Assert.All(Enumerable.Range(0, 3), _ => cluster.Await(cluster.Write(node, "k", new string('x', 4000))));
@@ -406,7 +406,7 @@ public sealed class NodeCapacityTests
     [Fact]
     public void Alarm_MostDisksFull_IsOnEveryNodeThatRefusesPuts()
     {
-        TestCluster cluster = new(5, WithShortWindow, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(5, WithShortWindow, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
         TestNode healthy = cluster.Followers[0];
         Assert.DoesNotContain(cluster.Nodes, node => node.Status.HasDiskAlarm);
@@ -441,9 +441,9 @@ public sealed class NodeCapacityTests
 
     private static KvSetting SettingNamed(string name) => KvSetting.All.Single(setting => setting.Name == name);
 
-    private static TestCluster StartWithHistoryTooLargeForOneFollower()
+    private static ReplicaCluster StartWithHistoryTooLargeForOneFollower()
     {
-        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(3, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
         cluster.Followers[0].Disk.CapacityBytes = 6 << 20;
         for (int i = 0; i < 100; i++)
@@ -455,7 +455,7 @@ public sealed class NodeCapacityTests
         return cluster;
     }
 
-    private static void DeleteAllAndCompact(TestCluster cluster)
+    private static void DeleteAllAndCompact(ReplicaCluster cluster)
     {
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
         Assert.Equal(
@@ -464,6 +464,6 @@ public sealed class NodeCapacityTests
         );
     }
 
-    private static ProposalOutcome Do(TestCluster cluster, byte[] command) =>
+    private static ProposalOutcome Do(ReplicaCluster cluster, byte[] command) =>
         cluster.Await(cluster.Leader.Replica.WriteAsync(command, cluster.NowMs + 5000));
 }

@@ -11,7 +11,7 @@ public sealed class NodeHangingDiskTests
     [Fact]
     public void Write_OnTheLeader_CompletesWhileItsOwnDiskIsStalled()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
 
@@ -23,7 +23,7 @@ public sealed class NodeHangingDiskTests
     [Fact]
     public void Follower_DiskHangs_ServesReadsAndWrites()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Run(500);
@@ -37,7 +37,7 @@ public sealed class NodeHangingDiskTests
             cluster.Commit(follower, "a", value);
             Assert.Equal(
                 RefusalReason.None,
-                cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs))
+                cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + ReplicaCluster.WriteTimeoutMs))
             );
             Assert.Equal(value, follower.Get("a"));
         }
@@ -51,7 +51,7 @@ public sealed class NodeHangingDiskTests
         follower.IsDiskStalled = false;
         Assert.Equal(
             RefusalReason.None,
-            cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs))
+            cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + ReplicaCluster.WriteTimeoutMs))
         );
         Assert.Equal("400", follower.Get("a"));
     }
@@ -61,7 +61,7 @@ public sealed class NodeHangingDiskTests
     [Fact]
     public void Follower_DiskHangsAndEntriesAreLost_ServesReads()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         follower.IsDiskStalled = true;
@@ -74,7 +74,7 @@ public sealed class NodeHangingDiskTests
 
             Assert.Equal(
                 RefusalReason.None,
-                cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs))
+                cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + ReplicaCluster.WriteTimeoutMs))
             );
             Assert.Equal(($"{i}", $"{i}"), (follower.Get("lost"), follower.Get("a")));
         }
@@ -84,7 +84,7 @@ public sealed class NodeHangingDiskTests
     [Fact]
     public void Write_LeadersDiskIsBusy_IsNotRefusedForLackOfALeader()
     {
-        TestCluster cluster = new(1, NodeLimitsTests.WithFewUnappliedBytes);
+        ReplicaCluster cluster = new(1, NodeLimitsTests.WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
         ValueTask<ProposalOutcome>[] writes =
@@ -92,9 +92,9 @@ public sealed class NodeHangingDiskTests
             .. Enumerable.Range(0, 10).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900))),
         ];
 
-        cluster.Run(2 * TestCluster.WriteTimeoutMs);
+        cluster.Run(2 * ReplicaCluster.WriteTimeoutMs);
 
-        Assert.DoesNotContain(writes, write => TestCluster.Result(write).Reason == RefusalReason.NoLeader);
+        Assert.DoesNotContain(writes, write => ReplicaCluster.Result(write).Reason == RefusalReason.NoLeader);
         Assert.Equal(RaftRole.Leader, leader.Status.Role);
     }
 }

@@ -14,7 +14,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_TooManyWaiters_IsRefusedAtOnce()
     {
-        TestCluster cluster = new(1, options => With(options, maxWaiters: 10));
+        ReplicaCluster cluster = new(1, options => With(options, maxWaiters: 10));
         TestNode node = cluster.RunUntilLeader();
 
         List<ValueTask<ProposalOutcome>> writes =
@@ -23,7 +23,7 @@ public sealed class NodeLimitsTests
         ];
 
         Assert.All(writes[10..], write =>
-            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write)))
+            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(ReplicaCluster.Result(write)))
         );
         Assert.All(writes[..10], write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
         Assert.Equal(0, node.Replica.Waiters);
@@ -33,13 +33,13 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_TooManyInputBytes_IsRefusedAtOnce()
     {
-        TestCluster cluster = new(1, options => With(options, maxInputBytes: 1000));
+        ReplicaCluster cluster = new(1, options => With(options, maxInputBytes: 1000));
         TestNode node = cluster.RunUntilLeader();
 
         ValueTask<ProposalOutcome> first = cluster.Write(node, "a", new string('x', 800));
         ValueTask<ProposalOutcome> second = cluster.Write(node, "b", new string('x', 800));
 
-        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(second)));
+        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(ReplicaCluster.Result(second)));
         Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
         cluster.Commit(node, "b", new string('x', 800));
     }
@@ -47,20 +47,20 @@ public sealed class NodeLimitsTests
     [Fact]
     public void ConfirmRead_TooManyWaiters_IsRefusedAtOnce()
     {
-        TestCluster cluster = new(3, options => With(options, maxWaiters: 1));
+        ReplicaCluster cluster = new(3, options => With(options, maxWaiters: 1));
         TestNode node = cluster.RunUntilLeader();
 
         ValueTask<RefusalReason> first = node.Replica.ConfirmReadAsync(cluster.NowMs + 1000);
         ValueTask<RefusalReason> second = node.Replica.ConfirmReadAsync(cluster.NowMs + 1000);
 
-        Assert.Equal(RefusalReason.Overloaded, TestCluster.Result(second));
+        Assert.Equal(RefusalReason.Overloaded, ReplicaCluster.Result(second));
         Assert.Equal(RefusalReason.None, cluster.Await(first));
     }
 
     [Fact]
     public void Write_TooManyBytesUnapplied_IsRefused()
     {
-        TestCluster cluster = new(3, WithFewUnappliedBytes);
+        ReplicaCluster cluster = new(3, WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         IReadOnlyList<TestNode> followers = cluster.Followers;
         Assert.All(followers, follower => follower.IsDiskStalled = true);
@@ -73,7 +73,7 @@ public sealed class NodeLimitsTests
         List<ValueTask<ProposalOutcome>> refused = [.. writes.Where(write => write.IsCompleted)];
         Assert.Equal(4, refused.Count);
         Assert.All(refused, write =>
-            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write)))
+            Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(ReplicaCluster.Result(write)))
         );
 
         Assert.All(followers, follower => follower.IsDiskStalled = false);
@@ -87,7 +87,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_TooManyBytesWaitForTheLeadersDisk_IsRefused()
     {
-        TestCluster cluster = new(3, WithFewUnappliedBytes);
+        ReplicaCluster cluster = new(3, WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
         int applied = 0;
@@ -111,7 +111,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_QuorumLost_UnappliedBytesStayLimited()
     {
-        TestCluster cluster = new(3, WithFewUnappliedBytes);
+        ReplicaCluster cluster = new(3, WithFewUnappliedBytes);
         TestNode alone = cluster.RunUntilLeader();
         cluster.Commit(alone, "before", "v");
         cluster.Run(500);
@@ -158,7 +158,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_ForwardedToAFullLeader_IsNotApplied()
     {
-        TestCluster cluster = new(3, options => With(options, maxInputBytes: 1000));
+        ReplicaCluster cluster = new(3, options => With(options, maxInputBytes: 1000));
         TestNode leader = cluster.RunUntilLeader();
         leader.IsPaused = true;
         List<ValueTask<ProposalOutcome>> writes =
@@ -171,7 +171,7 @@ public sealed class NodeLimitsTests
         leader.IsPaused = false;
         cluster.Settle();
 
-        ProposalOutcome[] outcomes = [.. writes.Select(TestCluster.Result)];
+        ProposalOutcome[] outcomes = [.. writes.Select(ReplicaCluster.Result)];
         Assert.Single(outcomes, outcome => outcome.Certainty == WriteCertainty.Applied);
         Assert.Single(outcomes, outcome => Ends(outcome) == (WriteCertainty.NotApplied, RefusalReason.Overloaded));
         Assert.Equal(0, leader.Replica.Waiters);
@@ -180,7 +180,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_DiskFull_IsRefusedWhileReadsAndVotesWork()
     {
-        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(3, segmentBytes: 256 << 10);
         cluster.RunUntilLeader();
         Fullness.Fill(cluster, freeBytes: 0);
         TestNode leader = cluster.Leader;
@@ -208,7 +208,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_LeaderLowOnMemory_RefusesOnlyPuts()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Commit(leader, "a", "1");
@@ -258,7 +258,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_FollowerLowOnMemory_IsReplicated()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
 
@@ -273,7 +273,7 @@ public sealed class NodeLimitsTests
     public void Write_ManyWithLittleSpace_KeepsTheReserve()
     {
         // As in production, the reserve covers the rest of a segment that a batch does not fit into.
-        TestCluster cluster = new(1, options => new NodeOptions
+        ReplicaCluster cluster = new(1, options => new NodeOptions
         {
             Cluster = options.Cluster,
             Raft = options.Raft,
@@ -289,7 +289,7 @@ public sealed class NodeLimitsTests
         ];
         cluster.Run(6000);
 
-        List<ProposalOutcome> outcomes = [.. writes.Select(TestCluster.Result)];
+        List<ProposalOutcome> outcomes = [.. writes.Select(ReplicaCluster.Result)];
         Assert.InRange(outcomes.Count(outcome => outcome.Certainty == WriteCertainty.Applied), 300, 450);
         Assert.All(outcomes.Where(outcome => outcome.Certainty != WriteCertainty.Applied), outcome =>
             Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(outcome))
@@ -300,7 +300,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_FasterThanSpaceIsMade_WaitsForSpace()
     {
-        TestCluster cluster = new(1, segmentBytes: 4 << 20);
+        ReplicaCluster cluster = new(1, segmentBytes: 4 << 20);
         TestNode node = cluster.RunUntilLeader();
 
         // Each iteration writes more than the mebibyte that the next segment gains meanwhile.
@@ -319,13 +319,13 @@ public sealed class NodeLimitsTests
         );
 
         Assert.True(hadSpace);
-        Assert.All(writes, write => Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty));
+        Assert.All(writes, write => Assert.Equal(WriteCertainty.Applied, ReplicaCluster.Result(write).Certainty));
     }
 
     [Fact]
     public void Write_TooLargeForTheSpaceLeft_IsRefused()
     {
-        TestCluster cluster = new(1, segmentBytes: 1 << 20);
+        ReplicaCluster cluster = new(1, segmentBytes: 1 << 20);
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = node.Disk.UsedBytes + (1 << 20);
 
@@ -341,7 +341,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void AppendEntries_FollowersDiskFull_AreDropped()
     {
-        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(3, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
         TestNode full = cluster.Followers[0];
         full.Disk.CapacityBytes = full.Disk.UsedBytes;
@@ -364,7 +364,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Shutdown_Begun_RefusesOnlyNewCallers()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         ValueTask<ProposalOutcome> before = cluster.Write(leader, "a", "1");
 
@@ -372,11 +372,11 @@ public sealed class NodeLimitsTests
 
         Assert.Equal(
             (WriteCertainty.NotApplied, RefusalReason.ShuttingDown),
-            Ends(TestCluster.Result(cluster.Write(leader, "b", "2")))
+            Ends(ReplicaCluster.Result(cluster.Write(leader, "b", "2")))
         );
         Assert.Equal(
             RefusalReason.ShuttingDown,
-            TestCluster.Result(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000))
+            ReplicaCluster.Result(leader.Replica.ConfirmReadAsync(cluster.NowMs + 1000))
         );
         Assert.Equal(WriteCertainty.Applied, cluster.Await(before).Certainty);
     }
@@ -384,7 +384,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_ForwardedToAStoppingLeader_WaitsForTheNext()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         leader.Replica.BeginShutdown();
@@ -400,13 +400,13 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Receive_QueueFull_DropsFrames()
     {
-        TestCluster cluster = new(3, segmentBytes: 64 << 20);
+        ReplicaCluster cluster = new(3, segmentBytes: 64 << 20);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         follower.IsPaused = true;
         byte[] large = Codec.FrameSamples.Bytes(
             RaftStore.Node.Codec.MessageEncoder.Encode(
-                TestCluster.ClusterId,
+                ReplicaCluster.ClusterId,
                 new AppendEntries(
                     leader.Id,
                     follower.Id,
@@ -430,12 +430,12 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Receive_InvalidForwardedCommand_IsRefused()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         NodeId peer = cluster.Followers[0].Id;
         long lastIndex = leader.Replica.Status.CommitIndex;
         ForwardedCommand command = new(Id: 1, TimeoutMs: 1000, "no command at all"u8.ToArray());
-        FrameEnvelope envelope = new(TestCluster.ClusterId, peer, leader.Id, leader.Replica.Status.Term);
+        FrameEnvelope envelope = new(ReplicaCluster.ClusterId, peer, leader.Id, leader.Replica.Status.Term);
         byte[] frame = Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]));
 
         Assert.Contains("cannot be applied", leader.Replica.Receive(peer, PeerChannel.Bulk, frame));

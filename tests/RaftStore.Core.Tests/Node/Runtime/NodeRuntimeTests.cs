@@ -31,7 +31,7 @@ public sealed class NodeRuntimeTests
             for (int i = 0; i < 50; i++)
             {
                 ProposalOutcome outcome = await replica.WriteAsync(
-                    TestCluster.Put($"c{client}", $"{i}"),
+                    ReplicaCluster.Put($"c{client}", $"{i}"),
                     NodeClock.SystemMs + 30_000
                 );
                 threads.TryAdd(Thread.CurrentThread.Name ?? "", true);
@@ -61,7 +61,7 @@ public sealed class NodeRuntimeTests
         for (int i = 0; i < 200; i++)
         {
             await replica.WriteAsync(
-                TestCluster.Put("k", $"{i}"),
+                ReplicaCluster.Put("k", $"{i}"),
                 NodeClock.SystemMs + 30_000,
                 ContinuationThread.EventLoop
             );
@@ -82,7 +82,9 @@ public sealed class NodeRuntimeTests
         {
             Assert.Equal(
                 WriteCertainty.Applied,
-                (await machine.Replica.WriteAsync(TestCluster.Put($"k{i}", "v"), NodeClock.SystemMs + 30_000)).Certainty
+                (
+                    await machine.Replica.WriteAsync(ReplicaCluster.Put($"k{i}", "v"), NodeClock.SystemMs + 30_000)
+                ).Certainty
             );
         }
 
@@ -101,7 +103,7 @@ public sealed class NodeRuntimeTests
         ThreadedCluster.Machine lonely = cluster.Machines[0];
         lonely.Start();
         Task<ProposalOutcome> write = lonely
-            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Task<RefusalReason> read = lonely.Replica.ConfirmReadAsync(NodeClock.SystemMs + 60_000).AsTask();
 
@@ -112,7 +114,7 @@ public sealed class NodeRuntimeTests
         Assert.Equal(RefusalReason.ShuttingDown, await read.WaitAsync(Limit));
         Assert.Equal(
             RefusalReason.ShuttingDown,
-            (await lonely.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Reason
+            (await lonely.Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Reason
         );
         Assert.False(
             (
@@ -132,7 +134,7 @@ public sealed class NodeRuntimeTests
         }
 
         Task<ProposalOutcome> write = leader
-            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Assert.True(
             SpinWait.SpinUntil(
@@ -159,7 +161,7 @@ public sealed class NodeRuntimeTests
         machine.Disk.BeforeSync = path => throw new StorageIoException("fdatasync", path, -1, 5, "input/output error");
 
         Task<ProposalOutcome> write = machine
-            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
 
         Assert.True(machine.HasFailed.Wait(Limit));
@@ -203,7 +205,7 @@ public sealed class NodeRuntimeTests
 
         Assert.Equal(
             WriteCertainty.Applied,
-            (await machine.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Certainty
+            (await machine.Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)).Certainty
         );
         Assert.Empty(machine.Failures);
     }
@@ -226,7 +228,7 @@ public sealed class NodeRuntimeTests
         machine.Runtime!.LogStallMs = 600_000;
 
         Task<ProposalOutcome> write = machine
-            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
 
         Assert.Equal(RefusalReason.None, await machine.Replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
@@ -243,7 +245,7 @@ public sealed class NodeRuntimeTests
         machine.Runtime!.LogStallMs = 600_000;
         long before = machine.Replica.Status.DurableIndex;
         Task<ProposalOutcome> write = machine
-            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Assert.Equal(RefusalReason.None, await machine.Replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
 
@@ -264,7 +266,7 @@ public sealed class NodeRuntimeTests
         TaskCompletionSource syncsMayFinish = new();
         machine.Disk.BeforeSync = _ => syncsMayFinish.Task.Wait();
         Task<ProposalOutcome> write = machine
-            .Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
+            .Replica.WriteAsync(ReplicaCluster.Put("a", "1"), NodeClock.SystemMs + 60_000)
             .AsTask();
         Assert.True(SpinWait.SpinUntil(() => machine.Replica.Counters.Proposals > 0, Limit));
 
@@ -291,7 +293,7 @@ public sealed class NodeRuntimeTests
         using WriteAheadLog log = WriteAheadLog.Open(
             disk,
             directory.WalPath,
-            TestCluster.ClusterId,
+            ReplicaCluster.ClusterId,
             new WalOptions { SegmentBytes = 4 << 20 },
             EntryId.Zero,
             out RecoveredLog found
@@ -314,7 +316,7 @@ public sealed class NodeRuntimeTests
         return WriteAheadLog.Open(
             disk,
             "wal",
-            TestCluster.ClusterId,
+            ReplicaCluster.ClusterId,
             new WalOptions { SegmentBytes = 64 << 10 },
             EntryId.Zero,
             out _

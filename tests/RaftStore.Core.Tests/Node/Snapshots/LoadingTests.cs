@@ -12,7 +12,7 @@ public sealed class LoadingTests
     [Fact]
     public void Loading_ASnapshot_StartsOnceTheOldStateIsFreed()
     {
-        TestCluster cluster = Loading(out TestNode behind);
+        ReplicaCluster cluster = Loading(out TestNode behind);
         CapturedState? captured = null;
 
         Assert.Null(behind.Replica.View);
@@ -28,7 +28,7 @@ public sealed class LoadingTests
         );
         ValueTask<CapturedState?> capture = behind.Replica.CaptureAsync();
         cluster.RunUntil(() => capture.IsCompleted, "it responds");
-        captured = TestCluster.Result(capture);
+        captured = ReplicaCluster.Result(capture);
         Assert.Null(captured);
 
         behind.IsWorkerStalled = false;
@@ -44,17 +44,17 @@ public sealed class LoadingTests
     [Fact]
     public void WaitingReads_StateDropped_AreRefused()
     {
-        TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
+        ReplicaCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         ValueTask<RefusalReason> confirmed = behind.Replica.ConfirmReadAsync(cluster.NowMs + 100_000);
         ValueTask<RefusalReason> later = behind.Replica.WaitForRevisionAsync(1_000_000, cluster.NowMs + 100_000);
         ValueTask<CapturedState?> capture = behind.Replica.CaptureAsync();
         cluster.RunUntil(() => capture.IsCompleted, "it responds");
-        CapturedState captured = TestCluster.Result(capture)!;
+        CapturedState captured = ReplicaCluster.Result(capture)!;
 
         RunUntilLoading(cluster, behind);
 
         cluster.RunUntil(() => confirmed.IsCompleted && later.IsCompleted, "both complete");
-        Assert.Equal(RefusalReason.Loading, TestCluster.Result(later));
+        Assert.Equal(RefusalReason.Loading, ReplicaCluster.Result(later));
 
         // A snapshot of the old state being sent to a slow client would keep all of it in memory.
         Assert.True(captured.Dropped.IsCancellationRequested);
@@ -63,7 +63,7 @@ public sealed class LoadingTests
     [Fact]
     public void Process_EndsWhileLoading_RestartsFromTheSnapshot()
     {
-        TestCluster cluster = Loading(out TestNode behind);
+        ReplicaCluster cluster = Loading(out TestNode behind);
         long index = behind.Status.Loading!.LastIncluded.Index;
 
         behind.Kill();
@@ -77,7 +77,7 @@ public sealed class LoadingTests
     [Fact]
     public void Follower_Loading_AcknowledgesButDoesNotLead()
     {
-        TestCluster cluster = Loading(out TestNode behind);
+        ReplicaCluster cluster = Loading(out TestNode behind);
         TestNode leader = cluster.Leader;
         TestNode other = cluster.Followers.Single(node => node != behind);
 
@@ -111,15 +111,15 @@ public sealed class LoadingTests
         Assert.Equal(path, damage.Path);
     }
 
-    private static TestCluster Loading(out TestNode behind)
+    private static ReplicaCluster Loading(out TestNode behind)
     {
-        TestCluster cluster = NodeSnapshotTests.FarBehind(out behind);
+        ReplicaCluster cluster = NodeSnapshotTests.FarBehind(out behind);
         RunUntilLoading(cluster, behind);
         return cluster;
     }
 
     /// <summary>Stops a follower after it has dropped its state and before its worker starts loading.</summary>
-    private static void RunUntilLoading(TestCluster cluster, TestNode behind)
+    private static void RunUntilLoading(ReplicaCluster cluster, TestNode behind)
     {
         cluster.Heal();
         cluster.CreepUntil(() => behind.Status.Loading is not null);

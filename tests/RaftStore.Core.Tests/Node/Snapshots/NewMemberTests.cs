@@ -12,7 +12,7 @@ public sealed class NewMemberTests
     [Fact]
     public void Snapshot_DamagedWhileItArrives_IsRefused()
     {
-        TestCluster cluster = HalfTransferred(out TestNode empty);
+        ReplicaCluster cluster = HalfTransferred(out TestNode empty);
         Tampering.FlipBitAt(empty.Disk, Received, 10_000);
 
         AssertCatchesUp(cluster, empty);
@@ -23,7 +23,7 @@ public sealed class NewMemberTests
     [Fact]
     public void Snapshot_AnotherArrivesMidway_OnlyThatIsLoaded()
     {
-        TestCluster cluster = HalfTransferred(out TestNode empty);
+        ReplicaCluster cluster = HalfTransferred(out TestNode empty);
         NodeSnapshotTests.Fill(cluster, cluster.Leader, 10, prefix: "later");
         InstallSnapshot other = WholeSnapshot.Of(cluster, cluster.Leader);
 
@@ -47,7 +47,7 @@ public sealed class NewMemberTests
     [Fact]
     public void Process_EndsMidway_ResumesAndRestartsFromTheFile()
     {
-        TestCluster cluster = HalfTransferred(out TestNode empty);
+        ReplicaCluster cluster = HalfTransferred(out TestNode empty);
         for (int i = 0; i < 2; i++)
         {
             empty.Kill();
@@ -64,7 +64,7 @@ public sealed class NewMemberTests
     [InlineData(10_000)]
     public void Snapshot_DamagedOnTheLeadersDisk_IsReplaced(long offsetBytes)
     {
-        TestCluster cluster = Filled(out TestNode empty);
+        ReplicaCluster cluster = Filled(out TestNode empty);
         Tampering.FlipBitAt(cluster.Leader.Disk, SnapshotOf(cluster.Leader), offsetBytes);
         empty.Start();
 
@@ -76,7 +76,7 @@ public sealed class NewMemberTests
     [Fact]
     public void Snapshot_WrongStateHash_IsNeverServed()
     {
-        TestCluster cluster = Filled(out TestNode empty);
+        ReplicaCluster cluster = Filled(out TestNode empty);
         string path = SnapshotOf(cluster.Leader);
         byte[] intact = Tampering.FlipBitOfSnapshot(cluster.Leader.Disk, path);
         empty.Start();
@@ -96,7 +96,7 @@ public sealed class NewMemberTests
     public void Transfer_IsThrottled_OnlyWhileAWriteWaits(bool isWriteWaiting)
     {
         // At this rate, the transfer takes about two seconds.
-        TestCluster cluster = Filled(out TestNode empty, bytesPerSecond: 256 << 10);
+        ReplicaCluster cluster = Filled(out TestNode empty, bytesPerSecond: 256 << 10);
         cluster.Run(20_000);
         cluster.Leader.IsDiskStalled = isWriteWaiting;
         ValueTask<ProposalOutcome> write = cluster.Write(cluster.Leader, "a", "1");
@@ -112,7 +112,7 @@ public sealed class NewMemberTests
 
     private static string SnapshotOf(TestNode node) => Assert.Single(node.Disk.Paths, path => path.EndsWith(".snap"));
 
-    private static void AssertCatchesUp(TestCluster cluster, TestNode node)
+    private static void AssertCatchesUp(ReplicaCluster cluster, TestNode node)
     {
         cluster.Filter = null;
         cluster.Heal();
@@ -126,9 +126,9 @@ public sealed class NewMemberTests
     /// <summary>
     /// Two nodes whose snapshot has several blocks, and a third that was stopped before the first entry.
     /// </summary>
-    private static TestCluster Filled(out TestNode empty, long bytesPerSecond = 64 << 20)
+    private static ReplicaCluster Filled(out TestNode empty, long bytesPerSecond = 64 << 20)
     {
-        TestCluster cluster = new(
+        ReplicaCluster cluster = new(
             3,
             options => NodeSnapshotTests.Small(options) with { SnapshotBytesPerSecond = bytesPerSecond },
             segmentBytes: 64 << 10
@@ -141,9 +141,9 @@ public sealed class NewMemberTests
     }
 
     /// <summary>Stops the transfer after the snapshot's first block.</summary>
-    private static TestCluster HalfTransferred(out TestNode empty)
+    private static ReplicaCluster HalfTransferred(out TestNode empty)
     {
-        TestCluster cluster = Filled(out empty);
+        ReplicaCluster cluster = Filled(out empty);
         int chunks = 0;
         cluster.Filter = (_, _, channel, _) => channel != PeerChannel.Snapshot || ++chunks <= 40;
         empty.Start();

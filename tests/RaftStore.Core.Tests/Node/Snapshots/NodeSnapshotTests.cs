@@ -10,7 +10,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Log_TooLong_IsReplacedByASnapshot()
     {
-        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
 
         Fill(cluster, node, 100);
@@ -26,7 +26,7 @@ public sealed class NodeSnapshotTests
     public void Snapshot_DueOnAllVoters_IsTakenInTurns()
     {
         // At this rate, each snapshot takes more than a second.
-        TestCluster cluster = new(
+        ReplicaCluster cluster = new(
             3,
             options => Small(options) with { SnapshotBytesPerSecond = 128 << 10 },
             segmentBytes: 64 << 10
@@ -46,7 +46,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Snapshot_IsNotTakenAgainBeforeTheLogHasGrownByItsSize()
     {
-        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
 
         // 1 MiB of live state makes each snapshot longer than the log's limit, so only the snapshot's length counts.
@@ -60,7 +60,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Snapshot_OfCompressedValues_IsShortButNotTakenMoreOften()
     {
-        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
         for (int i = 0; i < 400; i++)
         {
@@ -70,7 +70,9 @@ public sealed class NodeSnapshotTests
         // The state doubles between two snapshots. Going by the files' lengths, there would be a dozen.
         Assert.InRange(node.Replica.Counters.SnapshotsTaken, 3, 5);
         Assert.InRange(
-            SnapshotStore.OpenReadOnly(node.Disk, "data/snapshots", TestCluster.ClusterId).Latest!.Metadata.LengthBytes,
+            SnapshotStore
+                .OpenReadOnly(node.Disk, "data/snapshots", ReplicaCluster.ClusterId)
+                .Latest!.Metadata.LengthBytes,
             1,
             64 << 10
         );
@@ -79,7 +81,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Restart_AfterSnapshotsAndWrites_KeepsEverything()
     {
-        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node, 100);
         cluster.Commit(node, "last", "1");
@@ -99,7 +101,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Restart_OfEveryNode_LosesNothingAcknowledged()
     {
-        TestCluster cluster = new(3, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(3, Small, segmentBytes: 64 << 10);
         cluster.RunUntilLeader();
         for (int round = 0; round < 4; round++)
         {
@@ -131,7 +133,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Follower_FarBehind_CatchesUpBySnapshot()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
 
         cluster.Heal();
         cluster.RunUntilCaughtUp(behind);
@@ -146,7 +148,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Follower_CaughtUpBySnapshot_RestartsFromIt()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         cluster.Heal();
         cluster.RunUntilCaughtUp(behind);
 
@@ -160,7 +162,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_InProgress_IsVisibleOnEveryNode()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         TestNode other = cluster.Followers.First(node => node != behind);
         int chunks = 0;
         cluster.Filter = (_, _, _, frame) => frame[12] != 11 || ++chunks <= 2;
@@ -190,7 +192,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_AThirdOfChunksAndResponsesLost_StillArrives()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         int count = 0;
         Random random = new(1);
         cluster.Filter = (_, _, _, frame) => frame[12] is not (11 or 12) || (++count > 0 && random.Next(3) != 0);
@@ -205,7 +207,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_ConnectionBroken_Resumes()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         SortedDictionary<long, int> offsets = [];
         cluster.Filter = (_, _, _, frame) =>
         {
@@ -232,7 +234,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_NewLeaderMidway_InstallsACompleteSnapshot()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         TestNode first = cluster.Leader;
         int chunks = 0;
         cluster.Filter = (from, _, _, frame) => frame[12] != 11 || from != first.Id || ++chunks < 6;
@@ -251,7 +253,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_FollowerDiesMidway_StartsAgain()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         int chunks = 0;
         cluster.Filter = (_, _, _, frame) => frame[12] != 11 || ++chunks < 6;
         cluster.Heal();
@@ -268,7 +270,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_FollowerLoadsForLong_Continues()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         int chunks = 0;
         cluster.Filter = (_, _, _, frame) =>
         {
@@ -288,7 +290,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_FollowerSilentForLong_StopsUntilItReturns()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         cluster.Filter = (from, _, _, frame) => frame[12] != 12 && frame[12] != 11;
         cluster.Heal();
         cluster.Run(40_000);
@@ -301,7 +303,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Write_CoveredByASnapshot_IsUnknown()
     {
-        TestCluster cluster = new(3, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(3, Small, segmentBytes: 64 << 10);
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
         ValueTask<ProposalOutcome> write = cluster.Write(old, "mine", "1", timeoutMs: 120_000);
@@ -312,14 +314,14 @@ public sealed class NodeSnapshotTests
         cluster.RunUntil(() => old.Replica.Counters.SnapshotsInstalled == 1, "a snapshot");
         cluster.Run(100);
 
-        Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(write).Certainty);
+        Assert.Equal(WriteCertainty.Unknown, ReplicaCluster.Result(write).Certainty);
         Assert.Equal(0, old.Replica.Waiters);
     }
 
     [Fact]
     public void Snapshot_DiskFull_IsRetriedLater()
     {
-        TestCluster cluster = new(1, Small, segmentBytes: 256 << 10);
+        ReplicaCluster cluster = new(1, Small, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
         node.IsWorkerStalled = true;
         Fill(cluster, node, 40);
@@ -337,7 +339,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Snapshot_MemoryFlippedABit_StopsTheNodeAndARestartHelps()
     {
-        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node, 10);
         Tampering.FlipBit(node);
@@ -356,7 +358,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void SnapshotTransfer_WrongStateHash_IsDroppedAndRepeated()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         TestNode leader = cluster.Leader;
         long before = behind.Status.AppliedIndex;
         cluster.Filter = (_, _, _, frame) => frame[12] != 11;
@@ -386,7 +388,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Snapshot_DamagedOnTheLeadersDisk_IsReplaced()
     {
-        TestCluster cluster = FarBehind(out TestNode behind);
+        ReplicaCluster cluster = FarBehind(out TestNode behind);
         TestNode leader = cluster.Leader;
         cluster.Filter = (_, _, _, frame) => frame[12] != 11;
         cluster.Heal();
@@ -407,9 +409,9 @@ public sealed class NodeSnapshotTests
     }
 
     /// <summary>A follower that is cut off, and needs entries that no member has any more.</summary>
-    internal static TestCluster FarBehind(out TestNode behind)
+    internal static ReplicaCluster FarBehind(out TestNode behind)
     {
-        TestCluster cluster = new(3, Small, segmentBytes: 64 << 10);
+        ReplicaCluster cluster = new(3, Small, segmentBytes: 64 << 10);
         cluster.RunUntilLeader();
         behind = cluster.Followers[0];
         cluster.Isolate(behind);
@@ -423,7 +425,7 @@ public sealed class NodeSnapshotTests
     }
 
     internal static void Fill(
-        TestCluster cluster,
+        ReplicaCluster cluster,
         TestNode node,
         int count,
         int keys = int.MaxValue,

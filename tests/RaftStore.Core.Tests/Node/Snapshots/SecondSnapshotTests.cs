@@ -16,10 +16,10 @@ public sealed class SecondSnapshotTests
     [Fact]
     public void SecondSnapshot_ReceivedBeforeTheFirstIsLoaded_IsLoadedAfterIt()
     {
-        TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
+        ReplicaCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         cluster.Heal();
         cluster.CreepUntil(() =>
-            SnapshotStore.OpenReadOnly(behind.Disk, "data/snapshots", TestCluster.ClusterId).Latest is not null
+            SnapshotStore.OpenReadOnly(behind.Disk, "data/snapshots", ReplicaCluster.ClusterId).Latest is not null
         );
         Assert.Null(behind.Status.Loading);
 
@@ -36,7 +36,7 @@ public sealed class SecondSnapshotTests
     [Fact]
     public void SecondSnapshot_WhileTheFirstIsLoaded_IsReceived()
     {
-        TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
+        ReplicaCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         cluster.Heal();
         cluster.CreepUntil(() => behind.Status.Loading is not null);
         behind.IsPaused = true;
@@ -45,7 +45,7 @@ public sealed class SecondSnapshotTests
         List<InstallSnapshotResponse> responses = [];
         cluster.Filter = (from, to, channel, frame) =>
         {
-            new FrameDecoder(TestCluster.ClusterId, to).TryDecode(from, channel, frame, out Message? message);
+            new FrameDecoder(ReplicaCluster.ClusterId, to).TryDecode(from, channel, frame, out Message? message);
             if (message is InstallSnapshotResponse response && response.LastIncluded == second.Snapshot.LastIncluded)
             {
                 responses.Add(response);
@@ -72,7 +72,7 @@ public sealed class SecondSnapshotTests
     [Fact]
     public void SecondSnapshot_ReceivedBeforeTheFirstIsInstalled_IsLoadedAfterIt()
     {
-        TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
+        ReplicaCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         cluster.Heal();
         cluster.CreepUntil(() => behind.Status.Loading is not null);
         behind.IsPaused = true;
@@ -85,7 +85,7 @@ public sealed class SecondSnapshotTests
     [Fact]
     public void SecondSnapshot_AfterAUselessOne_IsLoaded()
     {
-        TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
+        ReplicaCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
         cluster.Heal();
         AssertCatchesUp(cluster, behind);
 
@@ -100,7 +100,7 @@ public sealed class SecondSnapshotTests
         Assert.Equal(2, behind.Replica.Counters.SnapshotsInstalled);
     }
 
-    private static void AssertCatchesUp(TestCluster cluster, TestNode behind)
+    private static void AssertCatchesUp(ReplicaCluster cluster, TestNode behind)
     {
         cluster.RunUntil(
             () => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && behind.Replica.View is not null,
@@ -109,7 +109,7 @@ public sealed class SecondSnapshotTests
         cluster.AssertHasLeadersState(behind);
     }
 
-    private static InstallSnapshot Next(TestCluster cluster)
+    private static InstallSnapshot Next(ReplicaCluster cluster)
     {
         NodeSnapshotTests.Fill(cluster, cluster.Leader, 10);
         return WholeSnapshot.Of(cluster, cluster.Leader);

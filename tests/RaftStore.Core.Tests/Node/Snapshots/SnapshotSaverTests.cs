@@ -18,7 +18,7 @@ public sealed class SnapshotSaverTests
     [InlineData(0, 50_000)]
     public void Save_WaitsThatTakeTooLong_KeepsItsRate(int tooLongMs, int valueBytes)
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         for (int i = 0; i < 10_000_000 / valueBytes; i++)
         {
@@ -30,7 +30,7 @@ public sealed class SnapshotSaverTests
         long nowMs = 1000;
         int waits = 0;
         SnapshotSaver saver = new(
-            SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId),
+            SnapshotStore.Open(new MemoryFileSystem(), "snapshots", ReplicaCluster.ClusterId),
             new SnapshotRateLimiter(10_000_000)
         )
         {
@@ -50,11 +50,11 @@ public sealed class SnapshotSaverTests
     [Fact]
     public void Save_AnyState_HasZerosForItsSha256AndOpensAsABackup()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         cluster.Commit(node, "k", "v");
         MemoryFileSystem disk = new();
-        SnapshotStore store = SnapshotStore.Open(disk, "snapshots", TestCluster.ClusterId);
+        SnapshotStore store = SnapshotStore.Open(disk, "snapshots", ReplicaCluster.ClusterId);
         SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.InitialMembers, LengthBytes: 0);
         SaveSnapshotJob job = new(node.Replica.OpenReader()!, metadata, new SnapshotSpaceEstimator(0, 0));
 

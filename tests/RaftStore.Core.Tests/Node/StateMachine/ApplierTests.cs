@@ -19,7 +19,7 @@ public sealed class ApplierTests
     [Fact]
     public void RangeDeletes_ManyAtOnce_LeaveTimeForHeartbeats()
     {
-        TestCluster cluster = new(3, usPerStep: UsPerStep);
+        ReplicaCluster cluster = new(3, usPerStep: UsPerStep);
         TestNode leader = cluster.RunUntilLeader();
         Fill(cluster, leader);
         long term = leader.Status.Term;
@@ -58,7 +58,7 @@ public sealed class ApplierTests
         Assert.True(heartbeats >= 8, $"{heartbeats} heartbeats in {passes} passes");
         foreach (ValueTask<ProposalOutcome> delete in deletes)
         {
-            ProposalOutcome outcome = TestCluster.Result(delete);
+            ProposalOutcome outcome = ReplicaCluster.Result(delete);
             Assert.Equal((WriteCertainty.Applied, KeysOfGroup), (outcome.Certainty, outcome.Result.Deleted));
         }
 
@@ -72,7 +72,7 @@ public sealed class ApplierTests
     [Fact]
     public void RangeDeletes_ManyAtOnce_CompleteOneByOne()
     {
-        TestCluster cluster = new(1, usPerStep: UsPerStep);
+        ReplicaCluster cluster = new(1, usPerStep: UsPerStep);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node);
         ValueTask<ProposalOutcome>[] deletes =
@@ -92,7 +92,7 @@ public sealed class ApplierTests
     [Fact]
     public void Write_DeadlinePassesWhileApplying_GetsItsOutcome()
     {
-        TestCluster cluster = new(1, usPerStep: UsPerStep);
+        ReplicaCluster cluster = new(1, usPerStep: UsPerStep);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node);
 
@@ -109,8 +109,8 @@ public sealed class ApplierTests
         cluster.Elapse(30);
         cluster.Settle();
 
-        Assert.Equal(WriteCertainty.Applied, TestCluster.Result(put).Certainty);
-        Assert.Equal(WriteCertainty.Applied, TestCluster.Result(delete).Certainty);
+        Assert.Equal(WriteCertainty.Applied, ReplicaCluster.Result(put).Certainty);
+        Assert.Equal(WriteCertainty.Applied, ReplicaCluster.Result(delete).Certainty);
         Assert.Equal(0, node.Replica.Waiters);
     }
 
@@ -119,7 +119,7 @@ public sealed class ApplierTests
     {
         const int MaxBytes = 20_000;
         const int MaxAppendBytes = 4_000;
-        TestCluster cluster = new(3, options => new NodeOptions
+        ReplicaCluster cluster = new(3, options => new NodeOptions
         {
             Cluster = options.Cluster,
             LogReserveBytes = options.LogReserveBytes,
@@ -163,7 +163,7 @@ public sealed class ApplierTests
         cluster.RunUntil(() => slow.Replica.View!.Hash == leader.Replica.View!.Hash, "the follower has caught up");
     }
 
-    private static void Fill(TestCluster cluster, TestNode node)
+    private static void Fill(ReplicaCluster cluster, TestNode node)
     {
         List<ValueTask<ProposalOutcome>> puts =
         [
@@ -176,9 +176,9 @@ public sealed class ApplierTests
         Assert.All(cluster.Nodes, one => Assert.Equal(Groups * KeysOfGroup, one.Replica.View!.KeyCount));
     }
 
-    private static ValueTask<ProposalOutcome> Delete(TestCluster cluster, TestNode node, int group) =>
+    private static ValueTask<ProposalOutcome> Delete(ReplicaCluster cluster, TestNode node, int group) =>
         node.Replica.WriteAsync(
             DeleteRangeCommand.Encode(KvRange.Prefix(Encoding.ASCII.GetBytes($"{group}/"))),
-            cluster.NowMs + TestCluster.WriteTimeoutMs
+            cluster.NowMs + ReplicaCluster.WriteTimeoutMs
         );
 }

@@ -10,7 +10,7 @@ public sealed class FailoverTests
     [Fact]
     public void Requests_LeaderDiesBeforeItSeesThem_SucceedWithoutAnyTimePassing()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode[] followers = [.. cluster.Followers];
         leader.IsPaused = true;
@@ -24,9 +24,9 @@ public sealed class FailoverTests
         Kill(cluster, leader);
 
         Assert.All(writes, write =>
-            Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write)))
+            Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(ReplicaCluster.Result(write)))
         );
-        Assert.All(reads, read => Assert.Equal(RefusalReason.None, TestCluster.Result(read)));
+        Assert.All(reads, read => Assert.Equal(RefusalReason.None, ReplicaCluster.Result(read)));
         Assert.All(followers, node =>
             Assert.Equal((1L, 1L), (node.Status.LeaderFailures, node.Replica.Counters.ForwardedWritesRetried))
         );
@@ -37,7 +37,7 @@ public sealed class FailoverTests
     [InlineData(false)]
     public void Write_LeaderDiesAfterReplicatingIt_GetsItsResultFromTheLog(bool reachedItsOrigin)
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (from, to, _, frame) =>
@@ -56,7 +56,7 @@ public sealed class FailoverTests
     [Fact]
     public void Write_LeaderDiesAndTheLogCannotTell_IsUnknown()
     {
-        TestCluster cluster = new(3, options => options with { RecordsOrigins = false });
+        ReplicaCluster cluster = new(3, options => options with { RecordsOrigins = false });
         TestNode leader = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (from, _, _, frame) => from != leader.Id || frame[12] == (byte)FrameKind.AppendEntries;
@@ -65,14 +65,14 @@ public sealed class FailoverTests
 
         Kill(cluster, leader);
 
-        Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(write).Certainty);
-        Assert.Equal(2, TestCluster.Result(Settled(cluster, cluster.Write(origin, "a", "2"))).Result.Version);
+        Assert.Equal(WriteCertainty.Unknown, ReplicaCluster.Result(write).Certainty);
+        Assert.Equal(2, ReplicaCluster.Result(Settled(cluster, cluster.Write(origin, "a", "2"))).Result.Version);
     }
 
     [Fact]
     public void Write_HiddenInASnapshot_IsUnknownAndNotRepeated()
     {
-        TestCluster cluster = new(
+        ReplicaCluster cluster = new(
             5,
             options =>
                 options with
@@ -91,7 +91,7 @@ public sealed class FailoverTests
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (_, to, _, _) => to != origin.Id;
         ValueTask<ProposalOutcome> write = origin.Replica.WriteAsync(
-            TestCluster.Put("a", "1"),
+            ReplicaCluster.Put("a", "1"),
             cluster.NowMs + 60_000,
             waitsForLeader: true
         );
@@ -114,7 +114,7 @@ public sealed class FailoverTests
     [Fact]
     public void Writes_OfADeposedLeaderBeyondTheNewLog_AreRetried()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
         ValueTask<ProposalOutcome> first = Settled(cluster, cluster.Write(old, "a", "1", timeoutMs: 30_000));
@@ -125,16 +125,16 @@ public sealed class FailoverTests
         cluster.Heal();
         cluster.Run(500);
 
-        Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(abandoned).Certainty);
+        Assert.Equal(WriteCertainty.Unknown, ReplicaCluster.Result(abandoned).Certainty);
         Assert.All([first, last], write =>
-            Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write)))
+            Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(ReplicaCluster.Result(write)))
         );
     }
 
     [Fact]
     public void Status_FailoverDoesNotSucceed_IsLeaderlessAfterAnElectionTimeout()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode[] followers = [.. cluster.Followers];
         followers[1].IsPaused = true;
@@ -147,7 +147,7 @@ public sealed class FailoverTests
     }
 
     /// <summary>Kills a node, and gives the others the evidence that the transport would give them.</summary>
-    private static void Kill(TestCluster cluster, TestNode victim)
+    private static void Kill(ReplicaCluster cluster, TestNode victim)
     {
         victim.IsPaused = false;
         victim.Kill();
@@ -160,7 +160,7 @@ public sealed class FailoverTests
         cluster.Settle();
     }
 
-    private static ValueTask<ProposalOutcome> Settled(TestCluster cluster, ValueTask<ProposalOutcome> write)
+    private static ValueTask<ProposalOutcome> Settled(ReplicaCluster cluster, ValueTask<ProposalOutcome> write)
     {
         cluster.Settle();
         return write;

@@ -14,7 +14,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Responses_LostWithTheirConnection_AreSentAgainSoon()
     {
-        TestCluster cluster = WithoutOrigins();
+        ReplicaCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         long proposals = leader.Replica.Counters.Proposals;
         Lose(cluster, FrameKind.ForwardResponse);
@@ -37,7 +37,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Results_TooLargeForOneIteration_AreUnknownWithoutBeingSent()
     {
-        TestCluster cluster = WithoutOrigins();
+        ReplicaCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Commit(leader, "large", new string('x', 1 << 20));
         byte[] put = new PutCommand("large"u8, [], wantsPrevious: true) { KeepsValue = true }
@@ -48,11 +48,11 @@ public sealed class LostResponseTests
         [
             .. Enumerable
                 .Range(0, 200)
-                .Select(_ => follower.Replica.WriteAsync(put, cluster.NowMs + TestCluster.WriteTimeoutMs)),
+                .Select(_ => follower.Replica.WriteAsync(put, cluster.NowMs + ReplicaCluster.WriteTimeoutMs)),
         ];
         cluster.Run(SoonMs);
 
-        Assert.InRange(writes.Count(write => TestCluster.Result(write).Certainty == WriteCertainty.Unknown), 1, 150);
+        Assert.InRange(writes.Count(write => ReplicaCluster.Result(write).Certainty == WriteCertainty.Unknown), 1, 150);
     }
 
     // Defect: a long result is not kept, so the leader said "unknown" on the other channel while the result was still
@@ -60,7 +60,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Result_LongAndSlow_IsStillDelivered()
     {
-        TestCluster cluster = WithoutOrigins();
+        ReplicaCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Commit(leader, "a", new string('x', 10_000));
         List<byte[]> slow = [];
@@ -80,7 +80,7 @@ public sealed class LostResponseTests
 
         ValueTask<ProposalOutcome> write = follower.Replica.WriteAsync(
             PutCommand.Encode("a"u8, "v"u8, wantsPrevious: true),
-            cluster.NowMs + TestCluster.WriteTimeoutMs
+            cluster.NowMs + ReplicaCluster.WriteTimeoutMs
         );
         cluster.Run(SoonMs);
         cluster.Filter = null;
@@ -92,7 +92,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Responses_ConnectionHangs_ArriveOnTheHeartbeatsChannel()
     {
-        TestCluster cluster = WithoutOrigins();
+        ReplicaCluster cluster = WithoutOrigins();
         (_, TestNode follower) = Elect(cluster);
         Lose(cluster, FrameKind.ForwardResponse);
 
@@ -105,7 +105,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Write_LostOnItsWayToTheLeader_IsAppliedOnce()
     {
-        TestCluster cluster = WithoutOrigins();
+        ReplicaCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         byte[]? lost = null;
         cluster.Filter = (_, _, _, frame) =>
@@ -128,14 +128,14 @@ public sealed class LostResponseTests
     [Fact]
     public void Write_FollowerLosesItsLeader_IsUnknownBeforeTheDeadline()
     {
-        TestCluster cluster = WithoutOrigins();
+        ReplicaCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Filter = (from, to, _, _) => from != leader.Id || to != follower.Id;
 
         ValueTask<ProposalOutcome> write = cluster.Write(follower, "a", "v", timeoutMs: 600_000);
         cluster.Run(3_000);
 
-        ProposalOutcome outcome = TestCluster.Result(write);
+        ProposalOutcome outcome = ReplicaCluster.Result(write);
         Assert.Equal((WriteCertainty.Unknown, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
         Assert.Equal("v", leader.Get("a"));
     }
@@ -143,7 +143,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Write_MerelySlow_KeepsWaiting()
     {
-        TestCluster cluster = WithoutOrigins();
+        ReplicaCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         TestNode other = cluster.Followers.Single(node => node != follower);
         (follower.IsDiskStalled, other.IsDiskStalled) = (true, true);
@@ -158,17 +158,17 @@ public sealed class LostResponseTests
         Assert.Equal(leader, cluster.Leader);
     }
 
-    private static TestCluster WithoutOrigins() => new(3, options => options with { RecordsOrigins = false });
+    private static ReplicaCluster WithoutOrigins() => new(3, options => options with { RecordsOrigins = false });
 
-    private static (TestNode Leader, TestNode Follower) Elect(TestCluster cluster) =>
+    private static (TestNode Leader, TestNode Follower) Elect(ReplicaCluster cluster) =>
         (cluster.RunUntilLeader(), cluster.Followers[0]);
 
-    private static void Lose(TestCluster cluster, FrameKind kind) =>
+    private static void Lose(ReplicaCluster cluster, FrameKind kind) =>
         cluster.Filter = (_, _, _, frame) => frame[12] != (byte)kind;
 
     private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(ValueTask<ProposalOutcome> write)
     {
-        ProposalOutcome outcome = TestCluster.Result(write);
+        ProposalOutcome outcome = ReplicaCluster.Result(write);
         return (outcome.Certainty, outcome.Result.Version);
     }
 }

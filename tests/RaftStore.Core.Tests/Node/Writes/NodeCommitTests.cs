@@ -13,19 +13,19 @@ public sealed class NodeCommitTests
     [Fact]
     public void Write_Alone_IsAppliedEverywhereBeforeTheNextHeartbeat()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         ValueTask<ProposalOutcome> write = cluster.Write(cluster.RunUntilLeader(), "k", "v");
 
         cluster.Settle();
 
-        Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty);
+        Assert.Equal(WriteCertainty.Applied, ReplicaCluster.Result(write).Certainty);
         Assert.All(cluster.Nodes, node => Assert.Equal("v", node.Get("k")));
     }
 
     [Fact]
     public void ForwardedWrite_WithoutAnyHeartbeat_IsAppliedHereWhenItEnds()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, _, _, frame) => frame[12] != Heartbeat;
@@ -33,13 +33,13 @@ public sealed class NodeCommitTests
 
         cluster.Settle();
 
-        Assert.Equal((WriteCertainty.Applied, "v"), (TestCluster.Result(write).Certainty, follower.Get("k")));
+        Assert.Equal((WriteCertainty.Applied, "v"), (ReplicaCluster.Result(write).Certainty, follower.Get("k")));
     }
 
     [Fact]
     public void ForwardedWrite_ResponseCarriesTheCommit_OnlyTheOtherFollowerGetsAHeartbeat()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         cluster.Run(1000);
         List<TestNode> receivers = [];
@@ -52,16 +52,16 @@ public sealed class NodeCommitTests
         ValueTask<ProposalOutcome> write = cluster.Write(cluster.Followers[0], "k", "v");
         cluster.Settle();
 
-        Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty);
+        Assert.Equal(WriteCertainty.Applied, ReplicaCluster.Result(write).Certainty);
         Assert.Same(cluster.Followers[1], Assert.Single(receivers));
     }
 
     [Theory]
     [InlineData(1000, WriteCertainty.Applied)]
-    [InlineData(TestCluster.WriteTimeoutMs + 100, WriteCertainty.Unknown)]
+    [InlineData(ReplicaCluster.WriteTimeoutMs + 100, WriteCertainty.Unknown)]
     public void ForwardedWrite_FollowerLacksItsEntry_WaitsForIt(int lacksMs, WriteCertainty certainty)
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, to, _, frame) => to != follower.Id || frame[12] != AppendEntries;
@@ -77,7 +77,7 @@ public sealed class NodeCommitTests
     [Fact]
     public void Rules_NewClusterWithAMemberDown_PrecedeTheFirstWrite()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster[3].Kill();
         cluster.CreepUntil(() => cluster.LeaderOrNull is not null);
 
@@ -93,7 +93,7 @@ public sealed class NodeCommitTests
     public void Rules_FirstLeaderLost_AreNamedAgainOnlyIfItsCommandIsLost(bool survives, RulesVersion laterBuild)
     {
         RulesVersion build = RulesVersion.Latest;
-        TestCluster cluster = new(3, options => options with { MaxRulesVersion = build });
+        ReplicaCluster cluster = new(3, options => options with { MaxRulesVersion = build });
         cluster.CreepUntil(() => cluster.Nodes.Exists(node => node.Status.Role == RaftRole.Leader));
         TestNode first = cluster.Nodes.Single(node => node.Status.Role == RaftRole.Leader);
         List<TestNode> others = cluster.Nodes.FindAll(node => node != first);
@@ -118,7 +118,7 @@ public sealed class NodeCommitTests
     {
         const RulesVersion Newer = RulesVersion.Latest + 1;
         RulesVersion build = RulesVersion.Latest;
-        TestCluster cluster = new(3, options => options with { MaxRulesVersion = build });
+        ReplicaCluster cluster = new(3, options => options with { MaxRulesVersion = build });
         cluster.Commit(cluster.RunUntilLeader(), "a", "1");
         build = Newer;
         cluster.Nodes.ForEach(node => node.Kill());

@@ -11,7 +11,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ClusterOfOne_IsAppliedOnlyAfterTheSync()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         node.IsDiskStalled = true;
 
@@ -32,7 +32,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_OnTheLeader_IsAppliedOnEveryNode()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
 
         ProposalOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1"));
@@ -46,7 +46,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ThroughAFollower_IsAppliedAndCompletes()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
 
@@ -60,7 +60,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ManyThroughAFollower_ShareOneFrame()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         int requests = 0;
@@ -78,14 +78,14 @@ public sealed class NodeWriteTests
         ];
         cluster.Settle();
 
-        Assert.All(writes, write => Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty));
+        Assert.All(writes, write => Assert.Equal(WriteCertainty.Applied, ReplicaCluster.Result(write).Certainty));
         Assert.Equal((1, 1), (requests, responses));
     }
 
     [Fact]
     public void Write_LargerThanAForwardFrame_GetsItsOwn()
     {
-        TestCluster cluster = new(3, segmentBytes: 8 << 20);
+        ReplicaCluster cluster = new(3, segmentBytes: 8 << 20);
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         string large = new('x', 1 << 20);
@@ -101,7 +101,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_WithoutALeader_WaitsForOne()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
 
         ValueTask<ProposalOutcome> write = cluster.Write(cluster[1], "a", "1");
         cluster.Settle();
@@ -113,7 +113,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_WithoutALeaderUntilTheDeadline_IsNotApplied()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         foreach (TestNode other in cluster.Followers)
         {
@@ -131,7 +131,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_WhoseDeadlineHasPassed_IsNotApplied()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
 
         ProposalOutcome outcome = cluster.Await(cluster.Write(node, "a", "1", timeoutMs: 0));
@@ -144,7 +144,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_LeaderWithoutAQuorum_IsUnknownAtItsDeadline()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         cluster.Isolate(leader);
 
@@ -157,7 +157,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_EntryReplaced_IsRetried()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
         ValueTask<ProposalOutcome> write = cluster.Write(old, "a", "lost and found", timeoutMs: 30_000);
@@ -180,7 +180,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ForwardedAndEntryReplaced_IsRetriedAtTheNextLeader()
     {
-        TestCluster cluster = new(5);
+        ReplicaCluster cluster = new(5);
         TestNode old = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
         TestNode[] majority = [.. cluster.Nodes.Where(node => node != old && node != origin)];
@@ -205,7 +205,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_LeaderStepsDown_CompletesWhenItsEntryCommits()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
 
         // Its entry reaches everybody, but no acknowledgement returns, so the leader steps down with the entry in every
@@ -223,7 +223,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ForwardedToAHangingLeader_IsRetriedOnceTheNextLeads()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode hung = cluster.RunUntilLeader();
         TestNode[] others = [.. cluster.Followers];
         hung.IsPaused = true;
@@ -232,7 +232,7 @@ public sealed class NodeWriteTests
 
         cluster.Run(100);
 
-        ProposalOutcome outcome = TestCluster.Result(write);
+        ProposalOutcome outcome = ReplicaCluster.Result(write);
         Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
         hung.IsPaused = false;
         cluster.Run(500);
@@ -242,7 +242,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ForwardedAndConnectionLost_IsStillAppliedOnce()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, _, _, frame) => frame[12] != 32;
@@ -260,7 +260,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ForwardedToADyingLeader_IsAppliedByTheNext()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         leader.IsPaused = true;
@@ -279,7 +279,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ForwardedFrameReplayed_IsAppliedOnce()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         List<byte[]> seen = [];
@@ -308,7 +308,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ForwardedFrameReplayedInALaterTerm_IsRefused()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         byte[]? seen = null;
@@ -342,7 +342,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_ForwardedFrameReplayedToAFormerLeader_IsNotReportedAsNotApplied()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         byte[]? seen = null;
@@ -372,7 +372,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_FollowerWithoutAConnectionToTheLeader_WaitsForOne()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Isolate(follower);
@@ -390,7 +390,7 @@ public sealed class NodeWriteTests
     [Fact]
     public void Write_EmptyOrTooLarge_Throws()
     {
-        TestCluster cluster = new(1);
+        ReplicaCluster cluster = new(1);
 
         Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], []));
         Assert.Throws<ArgumentOutOfRangeException>(() => Ask(cluster[1], new byte[EntryBatch.MaxLengthBytes]));

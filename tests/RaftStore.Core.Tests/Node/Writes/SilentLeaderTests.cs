@@ -17,7 +17,7 @@ public sealed class SilentLeaderTests
     [InlineData(7)]
     public void Leaders_FreezeOneAfterAnother_ForwardedRequestsSucceedWithin300Ms(int size)
     {
-        TestCluster cluster = Start(size);
+        ReplicaCluster cluster = Start(size);
         for (int round = 1; round <= 4; round++)
         {
             TestNode leader = cluster.Leader;
@@ -32,8 +32,8 @@ public sealed class SilentLeaderTests
 
             cluster.Run(300);
 
-            Assert.All(writes, write => Assert.Equal(1, TestCluster.Result(write).Result.Version));
-            Assert.All(reads, read => Assert.Equal(RefusalReason.None, TestCluster.Result(read)));
+            Assert.All(writes, write => Assert.Equal(1, ReplicaCluster.Result(write).Result.Version));
+            Assert.All(reads, read => Assert.Equal(RefusalReason.None, ReplicaCluster.Result(read)));
             cluster.Run(ElectionTimeoutMs);
             leader.IsPaused = false;
             cluster.Run(3000);
@@ -44,7 +44,7 @@ public sealed class SilentLeaderTests
     [Fact]
     public void Transfer_ForwardedToAFrozenLeader_EndsWithTheElection()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         IReadOnlyList<TestNode> followers = cluster.Followers;
         cluster.Leader.IsPaused = true;
         NodeId[] targets = [NodeId.None, followers[0].Id, followers[1].Id];
@@ -57,7 +57,7 @@ public sealed class SilentLeaderTests
 
         Assert.Equal(
             [AdminResult.Done, AdminResult.Done, AdminResult.TransferFailed],
-            transfers.Select(transfer => TestCluster.Result(transfer).Result)
+            transfers.Select(transfer => ReplicaCluster.Result(transfer).Result)
         );
     }
 
@@ -66,7 +66,7 @@ public sealed class SilentLeaderTests
     [InlineData(5)]
     public void Leaders_PauseEveryFewSeconds_CostOneElectionAndTheTimeoutShrinksAfterwards(int size)
     {
-        TestCluster cluster = Start(size);
+        ReplicaCluster cluster = Start(size);
         long term = cluster.Leader.Status.Term;
 
         for (int i = 0; i < 140; i++)
@@ -86,7 +86,7 @@ public sealed class SilentLeaderTests
     [Fact]
     public void Leader_PausesLongerEachTime_IsNeverSuspected()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
 
         foreach (int pauseMs in (int[])[200, 350, 800])
         {
@@ -101,7 +101,7 @@ public sealed class SilentLeaderTests
     [Fact]
     public void Nodes_PauseTogetherAndTheLeaderWakesLast_KeepTheirLeader()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         TestNode leader = cluster.Leader;
         IReadOnlyList<TestNode> followers = cluster.Followers;
 
@@ -116,7 +116,7 @@ public sealed class SilentLeaderTests
     [Fact]
     public void Timeout_FollowerPausesAndThenTheLeaderGoesDeaf_StaysShort()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         TestNode leader = cluster.Leader;
         IReadOnlyList<TestNode> followers = cluster.Followers;
 
@@ -133,7 +133,7 @@ public sealed class SilentLeaderTests
     [Fact]
     public void Leader_PausesWhileSyncsAreSlow_IsNotSuspected()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         for (int i = 0; i < 2; i++)
         {
             cluster.Nodes.ForEach(node => node.IsDiskStalled = true);
@@ -153,7 +153,7 @@ public sealed class SilentLeaderTests
     [InlineData(5)]
     public void Leader_WakesWhileTheCandidateSyncs_DoesNotSpoilTheElection(int size)
     {
-        TestCluster cluster = Start(size);
+        ReplicaCluster cluster = Start(size);
         TestNode leader = cluster.Leader;
         TestNode candidate = cluster.Followers[0];
         long term = leader.Status.Term;
@@ -176,7 +176,7 @@ public sealed class SilentLeaderTests
     [InlineData(5)]
     public void Leader_WakesBeforeThePreVotesArrive_IsSoonFollowedAgain(int size)
     {
-        TestCluster cluster = Start(size);
+        ReplicaCluster cluster = Start(size);
         TestNode leader = cluster.Leader;
 
         cluster.Filter = (_, _, _, frame) => frame[12] != (byte)FrameKind.PreVoteResponse;
@@ -192,7 +192,7 @@ public sealed class SilentLeaderTests
     [Fact]
     public void Leader_WakesAfterADeafNodesPreVote_IsFollowedAgain()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         TestNode leader = cluster.Leader;
         TestNode deaf = cluster.Followers[0];
         TestNode other = cluster.Followers[1];
@@ -208,7 +208,7 @@ public sealed class SilentLeaderTests
     [Fact]
     public void Leader_RespondsOnlyToProbes_IsNotSuspected()
     {
-        TestCluster cluster = Start(3);
+        ReplicaCluster cluster = Start(3);
         TestNode leader = cluster.Leader;
 
         cluster.Filter = (from, _, _, frame) => from != leader.Id || frame[12] == (byte)FrameKind.RoundTripResponse;
@@ -222,7 +222,7 @@ public sealed class SilentLeaderTests
     [InlineData(5)]
     public void Leader_SilentForAMinority_StaysAndIsNotCountedAsNew(int size)
     {
-        TestCluster cluster = Start(size);
+        ReplicaCluster cluster = Start(size);
         TestNode leader = cluster.Leader;
         TestNode[] minority = [.. cluster.Followers.Take(size / 2)];
 
@@ -272,16 +272,16 @@ public sealed class SilentLeaderTests
         );
     }
 
-    private static TestCluster Start(int size)
+    private static ReplicaCluster Start(int size)
     {
-        TestCluster cluster = new(size);
+        ReplicaCluster cluster = new(size);
         cluster.Nodes.ForEach(node => node.MaxSleepMs = 250);
         cluster.RunUntilLeader();
         cluster.Run(1000);
         return cluster;
     }
 
-    private static void Pause(TestCluster cluster, int pauseMs, IReadOnlyList<TestNode> nodes)
+    private static void Pause(ReplicaCluster cluster, int pauseMs, IReadOnlyList<TestNode> nodes)
     {
         List<TestNode> paused = [.. nodes];
         paused.ForEach(node => node.IsPaused = true);

@@ -15,7 +15,7 @@ public sealed class StaleHintTests
     [Fact]
     public void ForwardedWrite_ToANonLeader_IsNotForwardedAgain()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode mistaken = cluster.Followers[0];
         TestNode asked = cluster.Followers[1];
@@ -30,8 +30,8 @@ public sealed class StaleHintTests
 
             return true;
         };
-        ForwardedCommand command = new(Id: 1, TimeoutMs: 10_000, TestCluster.Put("a", "1"));
-        FrameEnvelope envelope = new(TestCluster.ClusterId, mistaken.Id, asked.Id, asked.Status.Term);
+        ForwardedCommand command = new(Id: 1, TimeoutMs: 10_000, ReplicaCluster.Put("a", "1"));
+        FrameEnvelope envelope = new(ReplicaCluster.ClusterId, mistaken.Id, asked.Id, asked.Status.Term);
 
         Assert.Null(
             asked.Replica.Receive(
@@ -53,7 +53,7 @@ public sealed class StaleHintTests
     [Fact]
     public void Write_RepeatedlyRefusedByTheLeader_IsRetriedWithPauses()
     {
-        TestCluster cluster = new(3);
+        ReplicaCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         int asked = 0;

@@ -7,7 +7,7 @@ public sealed class StalledCommitTests
     [Fact]
     public void Status_EntriesReachNoMajority_ShowsItOnEveryNodeUntilTheyDo()
     {
-        TestCluster cluster = new(2);
+        ReplicaCluster cluster = new(2);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, _, _, frame) => frame.Length <= 1450;

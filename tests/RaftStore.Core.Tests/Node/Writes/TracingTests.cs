@@ -9,7 +9,7 @@ public sealed class TracingTests : IDisposable
     private readonly ActivitySource _source = new("test");
     private readonly List<Activity> _ended = [];
     private readonly ActivityListener _listener;
-    private readonly TestCluster _cluster;
+    private readonly ReplicaCluster _cluster;
     private readonly List<int> _forwardedBytes = [];
     private bool _newNodesTrace = true;
 

@@ -2,9 +2,11 @@ using RaftStore.Raft;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Tests.Snapshots;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Files;
 
 /// <summary>The contract of <see cref="IFileSystem"/>. Each implementation runs these tests.</summary>
 public abstract class FileSystemContract : IDisposable

@@ -3,9 +3,11 @@ using RaftStore.Raft.State;
 using RaftStore.Simulation.Disk;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Tests.Snapshots;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Files;
 
 /// <summary>Files that vanish under a running node. Source: bitnami/charts issue 36480.</summary>
 public sealed class GuardedFileSystemTests

@@ -1,6 +1,6 @@
 using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Files;
 
 public sealed class MemoryFileSystemTests() : FileSystemContract(new MemoryFileSystem())
 {

@@ -1,7 +1,7 @@
 using System.Runtime.Versioning;
 using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Files;
 
 [SupportedOSPlatform("linux")]
 public sealed class PortableFileSystemTests() : FileSystemContract(new PortableFileSystem())

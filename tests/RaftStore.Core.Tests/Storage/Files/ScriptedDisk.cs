@@ -2,7 +2,7 @@ using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Time;
 using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Files;
 
 /// <summary>
 /// The simulator's disk, for tests that try a fault at every operation. The fault comes before the operation has any

@@ -1,9 +1,10 @@
 using RaftStore.Raft;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 using RaftStore.TestKit.Processes;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Files;
 
 /// <summary>
 /// Real failures of real system calls: we must see the errors that the base class library hides (catalogue 46).

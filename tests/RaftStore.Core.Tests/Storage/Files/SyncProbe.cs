@@ -1,10 +1,11 @@
 using RaftStore.Raft;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 using Xunit.Runner.InProc.SystemConsole;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Files;
 
 /// <summary>
 /// The entry point of the test assembly. With the arguments <c>sync-probe DIRECTORY</c> it writes a log on a real disk,

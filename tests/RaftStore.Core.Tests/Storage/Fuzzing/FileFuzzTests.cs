@@ -5,6 +5,9 @@ using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Tests.Files;
+using RaftStore.Storage.Tests.Snapshots;
+using RaftStore.Storage.Tests.Wal;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests.Fuzzing;

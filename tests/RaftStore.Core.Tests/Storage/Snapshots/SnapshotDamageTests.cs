@@ -3,8 +3,9 @@ using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Tests.Files;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Snapshots;
 
 /// <summary>Crashes, cuts, flipped bits and bad chunks (catalogue 31 to 35 and 42).</summary>
 public sealed class SnapshotDamageTests

@@ -3,9 +3,10 @@ using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
-using static RaftStore.Storage.Tests.SnapshotDamageTests;
+using RaftStore.Storage.Tests.Files;
+using static RaftStore.Storage.Tests.Snapshots.SnapshotDamageTests;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Snapshots;
 
 /// <summary>
 /// Snapshots that arrive from another node in chunks: loss, disorder, damage, and a process that ends midway.

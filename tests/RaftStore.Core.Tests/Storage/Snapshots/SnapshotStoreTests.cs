@@ -4,8 +4,9 @@ using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
+using RaftStore.Storage.Tests.Files;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Snapshots;
 
 public sealed class SnapshotStoreTests
 {

@@ -3,7 +3,7 @@ using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>
 /// A sync fails and the process ends. The next process reads data from memory that counts as written but is not on the

@@ -1,8 +1,9 @@
 using RaftStore.Raft;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 public sealed class HardStateFileTests
 {

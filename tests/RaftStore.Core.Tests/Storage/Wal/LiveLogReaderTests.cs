@@ -3,7 +3,7 @@ using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>
 /// <see cref="LogDriver.Open"/> checks before every start in every test that this reader finds the same as a start.

@@ -1,9 +1,10 @@
 using RaftStore.Raft;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>
 /// Power cuts and failing operations at every point of random workloads. The segments have 64 KiB, so that each

@@ -2,9 +2,10 @@ using System.Buffers.Binary;
 using RaftStore.Raft;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>Cuts and flipped bits at every byte of a small log (catalogue 41 to 44, 49, 52).</summary>
 public sealed class LogDamageTests

@@ -4,9 +4,10 @@ using RaftStore.Raft.State;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>
 /// A log over a <see cref="ScriptedDisk"/>, with a record of what was requested and acknowledged: the model for a

@@ -2,10 +2,11 @@ using System.Buffers.Binary;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Files;
 using RaftStore.Storage.Tests.Fuzzing;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>
 /// Bytes that are intact but wrong: from another position, another cluster, a newer version, or of impossible size.

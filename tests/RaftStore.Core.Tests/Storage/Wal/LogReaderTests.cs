@@ -5,7 +5,7 @@ using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>Entries for followers that are behind, read while the log is in use.</summary>
 [SupportedOSPlatform("linux")]

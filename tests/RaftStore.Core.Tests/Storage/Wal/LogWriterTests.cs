@@ -2,9 +2,10 @@ using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Tests.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 public sealed class LogWriterTests
 {

@@ -3,7 +3,7 @@ using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 /// <summary>
 /// A random workload on a log, and the model of its contents after a crash at any moment: every state since the last

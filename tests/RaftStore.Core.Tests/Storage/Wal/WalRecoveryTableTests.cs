@@ -1,6 +1,6 @@
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 public sealed class WalRecoveryTableTests
 {

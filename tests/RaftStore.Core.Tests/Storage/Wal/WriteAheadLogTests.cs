@@ -3,7 +3,7 @@ using RaftStore.Raft.Log;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
-namespace RaftStore.Storage.Tests;
+namespace RaftStore.Storage.Tests.Wal;
 
 public sealed class WriteAheadLogTests
 {

@@ -48,7 +48,7 @@ public sealed class ManyRemindersTests
     [Fact]
     public async Task Silo_TenThousandReminders_StartsAndFiresAll()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3);
         string store =
             $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
         Stopwatch clock = Stopwatch.StartNew();

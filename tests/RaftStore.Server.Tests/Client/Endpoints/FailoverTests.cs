@@ -9,7 +9,7 @@ public sealed class FailoverTests
     [Fact]
     public async Task Leader_FrozenAndThenKilled_NoIncrementLockOrChangeIsLost()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(3);
 
         // The timeouts are out of reach, so only the probes can move a call. The only endpoint is the node that will
         // freeze.

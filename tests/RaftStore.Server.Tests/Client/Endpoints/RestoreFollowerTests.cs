@@ -121,7 +121,7 @@ public sealed class RestoreFollowerTests
     [Fact]
     public async Task Clients_RecoveredNextToASurvivor_FollowWhetherRunningOrNew()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(Launchers.Any, 3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(Launchers.Any, 3);
         string connection =
             $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
         await using RaftStoreClient running = new(connection);

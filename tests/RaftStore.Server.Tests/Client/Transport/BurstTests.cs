@@ -108,7 +108,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     public async Task Burst_LeaderIsKilled_EveryWriteIsAppliedOnce()
     {
         const int Puts = 3000;
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(Launchers.Any, 3);
+        using LoopbackCluster cluster = await LoopbackCluster.StartSecuredAsync(Launchers.Any, 3);
         TestNode leader = await cluster.LeaderAsync();
         await using RaftStoreClient client = new(
             $"{string.Join(',', cluster.Nodes.Select(one => one.ClientAddress))};{cluster.RootLogin};Timeout=2m"

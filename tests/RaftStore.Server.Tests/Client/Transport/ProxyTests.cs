@@ -34,7 +34,7 @@ public sealed class ProxyTests
     [Fact]
     public async Task Node_CountsItsListings_AndSendsClientsAwayWithoutALeader()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 2);
+        using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 2);
         using HttpClient http = new()
         {
             BaseAddress = new(cluster.Nodes[0].ClientAddress),

@@ -1,4 +1,5 @@
 using RaftStore.Backup;
+using RaftStore.Backup.Tests;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Backups;

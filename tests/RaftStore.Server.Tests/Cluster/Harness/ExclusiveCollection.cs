@@ -1,8 +1,0 @@
-namespace RaftStore.Cluster.Tests.Harness;
-
-/// <summary>Tests that fill memory or disk on purpose, and so run alone.</summary>
-[CollectionDefinition(Name, DisableParallelization = true)]
-public sealed class ExclusiveCollection
-{
-    public const string Name = "Exclusive";
-}

@@ -1,0 +1,197 @@
+using System.Text.Json;
+using RaftStore.Testing;
+
+namespace RaftStore.EndToEnd.Tests;
+
+/// <summary>
+/// Processes with <c>--discover</c>, TLS and users, whose machines are replaced without any <c>kvctl member</c>
+/// command. If new nodes only added voters, three healthy nodes would end as three of six voters, without a leader
+/// (hashicorp/consul issue 3472).
+/// </summary>
+[Trait("Category", "Extended")]
+public sealed class MachineReplacementTests : IDisposable
+{
+    private readonly DnsResponder _dns = new();
+    private readonly RaftStoreTestCertificates _certificates = new();
+    private readonly LoopbackCluster _cluster = new(size: 0, "--dead-member-timeout", "5s");
+    private readonly int _peerPort = Ports.Next();
+    private readonly List<DiscoveringNode> _started = [];
+
+    /// <summary>
+    /// The running nodes, oldest first. The array is replaced as a whole, because the writer reads it.
+    /// </summary>
+    private volatile DiscoveringNode[] _running = [];
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    public async Task EveryMachine_ReplacedTwiceUnderWrites_LosesNothingAndKeepsTheNumberOfVoters(int size)
+    {
+        for (int host = 1; host <= size; host++)
+        {
+            Start($"n{host}", host, size);
+        }
+
+        await HasOnlyRunningVotersAsync();
+        await EnableUsersAsync(hosts: 3 * size);
+        using CancellationTokenSource stop = new();
+        Task<List<string>> writing = WriteAsync(stop.Token);
+        try
+        {
+            for (int host = size + 1; host <= 3 * size; host++)
+            {
+                await ReplaceOldestAsync(host, size);
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync();
+        }
+
+        List<string> acknowledged = await writing;
+        Assert.NotEmpty(acknowledged);
+        foreach (string key in acknowledged)
+        {
+            NodeResponse? read = null;
+            await HoldsAsync($"{key} is read", async () =>
+                (read = await _running[0].Http.GetAsync(key)).Outcome == Outcome.Done
+            );
+            Assert.Equal(key, read!.Value);
+        }
+
+        Assert.Equal(size, (await _running[0].Http.JsonAsync("/v1/cluster/settings"))?.Number("voters"));
+        TestContext.Current.TestOutputHelper?.WriteLine(
+            $"{acknowledged.Count} acknowledged writes survived {2 * size} replacements"
+        );
+    }
+
+    public void Dispose()
+    {
+        _started.ForEach(node => node.Dispose());
+        _cluster.Dispose();
+        _certificates.Dispose();
+        _dns.Dispose();
+    }
+
+    // The new node takes turns to start first, to start later, to have the old one's name, and to have its address.
+    private async Task ReplaceOldestAsync(int host, int size)
+    {
+        DiscoveringNode old = _running[0];
+        int turn = (host - size - 1) % 4;
+        if (turn == 0)
+        {
+            DiscoveringNode spare = Start($"n{host}", host, size);
+            await HoldsAsync($"{spare.Name} waits", async () =>
+                (await MembersAsync()).Any(member => member.Text("name") == spare.Name && IsWaiting(member))
+            );
+        }
+
+        _running = _running[1..];
+        await StopAsync(old, isKilled: host % 3 != 0);
+        if (turn != 0)
+        {
+            Start(turn == 2 ? old.Name : $"n{host}", turn == 3 ? int.Parse(old.Host.Split('.')[^1]) : host, size);
+        }
+
+        await HasOnlyRunningVotersAsync();
+        if (turn == 0)
+        {
+            // The replaced machine comes back with its disk.
+            old.Start();
+            Assert.Equal(0, await old.Server.ExitCodeAsync());
+            Assert.Contains("was removed from its cluster", old.Output);
+        }
+    }
+
+    // The field is absent while the node cannot reach a leader.
+    private static bool IsWaiting(JsonElement member) =>
+        member.TryGetProperty("waitsFor", out JsonElement reason) && reason.ValueEquals("vacancy");
+
+    private static async Task StopAsync(DiscoveringNode node, bool isKilled)
+    {
+        if (isKilled)
+        {
+            node.Server.Kill();
+            return;
+        }
+
+        node.Server.Terminate();
+        Assert.Equal(0, await node.Server.ExitCodeAsync());
+    }
+
+    private DiscoveringNode Start(string name, int host, int size)
+    {
+        DiscoveringNode node = new(
+            _cluster,
+            name,
+            host,
+            _peerPort,
+            _dns,
+            size,
+            directory: $"machine-{_started.Count}",
+            _certificates
+        );
+        _started.Add(node);
+        _running = [.. _running, node];
+        _dns.Show(DiscoveringNode.DnsName, [.. _started.Select(one => one.Host).Distinct()]);
+        node.Start();
+        return node;
+    }
+
+    private async Task EnableUsersAsync(int hosts)
+    {
+        await SendAsync(HttpMethod.Put, "/v1/auth/roles/members", """{"admin":["members"]}""");
+        for (int host = 1; host <= hosts; host++)
+        {
+            await SendAsync(HttpMethod.Put, $"/v1/auth/users/127.0.0.{host}", """{"roles":["members"]}""");
+        }
+
+        await SendAsync(HttpMethod.Put, "/v1/auth/users/root", """{"password":"secret","roles":["root"]}""");
+        await SendAsync(HttpMethod.Post, "/v1/auth/enable", json: null);
+
+        Task SendAsync(HttpMethod method, string path, string? json) =>
+            HoldsAsync($"{path} succeeds", async () =>
+                await _running[0].Http.SendJsonAsync(method, path, json) is (200, _)
+            );
+    }
+
+    /// <returns>The keys whose puts were acknowledged.</returns>
+    private async Task<List<string>> WriteAsync(CancellationToken stop)
+    {
+        List<string> acknowledged = [];
+        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(20));
+        for (int number = 0; !stop.IsCancellationRequested; number++)
+        {
+            DiscoveringNode[] nodes = _running;
+            string key = $"key-{number}";
+            NodeResponse response = await nodes[number % nodes.Length].Http.PutAsync(key, key);
+            if (response.Outcome == Outcome.Done)
+            {
+                acknowledged.Add(key);
+            }
+
+            await pace.WaitForNextTickAsync(CancellationToken.None);
+        }
+
+        return acknowledged;
+    }
+
+    private Task HasOnlyRunningVotersAsync() =>
+        HoldsAsync("the members are the running nodes, and all are healthy voters", async () =>
+        {
+            JsonElement[] members = await MembersAsync();
+            return members.All(member => member.Text("role") == "voter" && member.GetProperty("healthy").GetBoolean())
+                && members
+                    .Select(member => member.Text("client"))
+                    .Order()
+                    .SequenceEqual(_running.Select(node => node.Http.Address).Order());
+        });
+
+    private async Task<JsonElement[]> MembersAsync() =>
+        await _running[0].Http.JsonAsync("/v1/cluster") is { } view ? [.. view.Items("members")] : [];
+
+    private Task HoldsAsync(string what, Func<Task<bool>> condition) =>
+        Eventually.HoldsAsync(what, condition, () =>
+            string.Join("\n\n", _running.Select(node => $"--- {node.Name}\n{node.Output}"))
+        );
+}

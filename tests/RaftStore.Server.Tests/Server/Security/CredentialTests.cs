@@ -1,0 +1,233 @@
+using System.Text.Json.Nodes;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Simulation;
+using RaftStore.Simulation.Machines;
+using static RaftStore.Server.Tests.Security.TestAccounts;
+
+namespace RaftStore.Server.Tests.Security;
+
+/// <summary>When a credential ends, and what ends with it (ADR 49).</summary>
+public sealed class CredentialTests
+{
+    private const long DayMs = 24 * 3_600_000;
+    private const string StaleRead = "GET /v1/kv?prefix=ada/&consistency=stale";
+
+    [Theory]
+    [InlineData(-DayMs)]
+    [InlineData(DayMs)]
+    public void Expiry_FollowersClockIsWrong_FollowsTheLeader(long errorMs) =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                follower.TimeOfDayOffsetMs = errorMs;
+                using HttpClient wrong = cluster.Http(follower);
+                using HttpClient leader = cluster.Http(cluster.Leader);
+                string earlier = await accounts.LogInAsync("ada");
+                string login = await new TestAccounts(wrong).LogInAsync("ada");
+                string token = await accounts.MakeTokenAsync("ada", ttl: "5s");
+                Assert.Equal(200, await StatusAsync(wrong, token, StaleRead));
+                Assert.Equal(200, await StatusAsync(leader, earlier, StaleRead));
+                Assert.Equal(200, await StatusAsync(leader, login, StaleRead));
+
+                await cluster.DelayAsync(TimeSpan.FromSeconds(11));
+
+                Assert.Equal(401, await StatusAsync(wrong, token, StaleRead));
+                Assert.Equal(401, await StatusAsync(leader, login, StaleRead));
+            }
+        );
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void StaleRead_NodeHearsNoLeader_EndsWithItsToken(bool restarts) =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient alone = cluster.Http(follower);
+                string token = await accounts.MakeTokenAsync("ada", ttl: "60s");
+                await cluster.DelayAsync(TimeSpan.FromSeconds(15));
+                cluster.Isolate(follower);
+                follower.TimeOfDayOffsetMs = DayMs;
+                if (restarts)
+                {
+                    follower.Kill("restarted");
+                    follower.Start();
+                }
+
+                await cluster.DelayAsync(TimeSpan.FromSeconds(5));
+                Assert.Equal(200, await StatusAsync(alone, token, StaleRead));
+                await cluster.DelayAsync(TimeSpan.FromSeconds(60));
+                Assert.Equal(401, await StatusAsync(alone, token, StaleRead));
+            }
+        );
+
+    [Fact]
+    public void StaleRead_NodeHearsNoLeader_RefusesAnExpiredLoginWithoutWaiting() =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient alone = cluster.Http(follower);
+                string login = await accounts.LogInAsync("ada");
+                Assert.Equal(200, await StatusAsync(alone, login, StaleRead));
+                cluster.Isolate(follower);
+
+                await cluster.DelayAsync(TimeSpan.FromSeconds(11));
+
+                Assert.Equal(401, await StatusAsync(alone, login, StaleRead));
+            }
+        );
+
+    [Fact]
+    public void Put_TokenExpiresOnTheWayToTheLeader_IsNotApplied() =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient slow = cluster.Http(follower);
+                string token = await accounts.MakeTokenAsync("ada", ttl: "2s");
+                await cluster.DelayAsync(TimeSpan.FromMilliseconds(1800));
+                cluster.Delay(follower, cluster.Leader!, TimeSpan.FromMilliseconds(400));
+                Assert.Equal(200, await StatusAsync(slow, token, StaleRead));
+
+                Assert.Equal(401, await StatusAsync(slow, token, "PUT /v1/kv/ada/late", "1"));
+
+                Assert.Equal(0, (int)(await accounts.AsRootAsync("GET /v1/kv?prefix=ada/"))["count"]!);
+            }
+        );
+
+    [Theory]
+    [InlineData(100)]
+    [InlineData(700)] // No read index arrives in time.
+    public void Renewal_FollowerHasNotHeardOfTheRevokedRole_IsRefused(int delayMs) =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient behind = cluster.Http(follower);
+                await accounts.AsRootAsync("POST /v1/leases", """{"id":"7","ttl":"1m"}""");
+                await accounts.AsRootAsync("PUT /v1/kv/ada/k?lease=7", "1");
+                string ada = await accounts.LogInAsync("ada");
+                Assert.Equal(200, await StatusAsync(behind, ada, "POST /v1/leases/7/keepalive"));
+                cluster.Delay(cluster.Leader!, follower, TimeSpan.FromMilliseconds(delayMs));
+                await cluster.DelayAsync(TimeSpan.FromSeconds(2));
+                Assert.Equal(200, await StatusAsync(behind, ada, "POST /v1/leases/7/keepalive"));
+
+                await accounts.RevokeRolesAsync("ada");
+
+                Assert.Equal(403, await StatusAsync(behind, ada, "POST /v1/leases/7/keepalive"));
+            }
+        );
+
+    [Fact]
+    public void LockWait_TokenExpires_LeavesTheQueueAtOnce() =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient http = cluster.Http(follower);
+                await accounts.AsRootAsync("POST /v1/locks/ada/job", """{"ttl":"10m"}""");
+                Task<int> waiting = StatusAsync(
+                    http,
+                    await accounts.MakeTokenAsync("ada", ttl: "2s"),
+                    "POST /v1/locks/ada/job",
+                    """{"ttl":"10m","wait":"5m"}"""
+                );
+
+                await cluster.DelayAsync(TimeSpan.FromSeconds(1));
+                Assert.Equal(1, (int?)(await accounts.AsRootAsync("GET /v1/locks/ada/job"))["waiting"]);
+                await cluster.DelayAsync(TimeSpan.FromSeconds(2));
+
+                Assert.Equal(0, (int?)(await accounts.AsRootAsync("GET /v1/locks/ada/job"))["waiting"]);
+                Assert.Equal(401, await waiting);
+            }
+        );
+
+    [Fact]
+    public void LockWait_ForeignLock_IsRefusedAtOnceWhetherHeldOrFree() =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                using HttpClient http = cluster.Http(follower);
+                JsonObject held = await accounts.AsRootAsync("POST /v1/locks/ada/held", """{"ttl":"10m"}""");
+                string bob = await accounts.LogInAsync("bob");
+                Task second = cluster.DelayAsync(TimeSpan.FromSeconds(1));
+
+                Assert.Equal(
+                    403,
+                    await StatusAsync(http, bob, $"GET /v1/locks/ada/held?lease={held["lease"]}&wait=6s")
+                );
+                Assert.Equal(
+                    403,
+                    await StatusAsync(http, bob, $"GET /v1/locks/ada/free?lease={held["lease"]}&wait=6s")
+                );
+                Assert.False(second.IsCompleted);
+            }
+        );
+
+    // etcd's clients resume after Unavailable, and give up after any other code.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void EtcdStreams_LoginEnds_AreUnavailable(bool isReset) =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                string ada = await accounts.LogInAsync("ada");
+                using var watch = cluster
+                    .Grpc(follower, ada)
+                    .Open(EtcdMethods.Watch, new WatchRequest { CreateRequest = new() { Key = "ada/k"u8.ToArray() } });
+                using var renewals = cluster
+                    .Grpc(follower, ada)
+                    .Open(EtcdMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { Id = 1 });
+                await watch.ReadAsync();
+                await renewals.ReadAsync();
+                Task tooLate = cluster.DelayAsync(TimeSpan.FromSeconds(isReset ? 1 : 12));
+                if (isReset)
+                {
+                    await accounts.ResetPasswordAsync("ada");
+                    await accounts.AsRootAsync("PUT /v1/kv/ada/k", "unseen");
+                }
+
+                Assert.Equal(
+                    StatusCode.Unavailable,
+                    (await Assert.ThrowsAsync<RpcException>(watch.ReadAsync)).StatusCode
+                );
+                Assert.Equal(
+                    StatusCode.Unavailable,
+                    (await Assert.ThrowsAsync<RpcException>(renewals.ReadAsync)).StatusCode
+                );
+                Assert.False(tooLate.IsCompleted);
+            }
+        );
+
+    [Fact]
+    public void EtcdWatch_LoginIsUsedOnAnotherNode_OutlivesItsFirstExpiry() =>
+        Run(
+            async (cluster, accounts, follower) =>
+            {
+                string ada = await accounts.LogInAsync("ada");
+                byte[] key = "ada/k"u8.ToArray();
+                using var watch = cluster
+                    .Grpc(follower, ada)
+                    .Open(EtcdMethods.Watch, new WatchRequest { CreateRequest = new() { Key = key } });
+                await watch.ReadAsync();
+
+                for (int i = 0; i < 4; i++)
+                {
+                    await cluster.DelayAsync(TimeSpan.FromSeconds(8));
+                    await cluster.Grpc(cluster.Leader, ada).CallAsync(EtcdMethods.Put, new PutRequest { Key = key });
+                    Assert.Single((await watch.ReadAsync())!.Events!);
+                }
+            }
+        );
+
+    /// <summary>Runs a test with a follower. Logins last ten seconds.</summary>
+    private static void Run(Func<SimulatedCluster, TestAccounts, SimulatedMachine, Task> test) =>
+        SimulatedCluster.Run(
+            nodes: 3,
+            flags => flags with { LoginMs = 10_000 },
+            async cluster =>
+            {
+                using HttpClient leader = cluster.Http(cluster.Leader);
+                await test(cluster, await EnableAsync(leader), cluster.Nodes.First(node => node != cluster.Leader));
+            }
+        );
+}

@@ -1,0 +1,220 @@
+using System.Net;
+using Grpc.Core;
+using RaftStore.Cluster.Limits;
+using RaftStore.Etcd;
+using RaftStore.Kv;
+using RaftStore.Node.Watches;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Limits;
+using RaftStore.Services.Status;
+using RaftStore.Services.Watches;
+using static RaftStore.TestKit.EtcdCaller;
+
+namespace RaftStore.Services.Tests.Watches;
+
+/// <summary>What watches hold counts against the memory budget.</summary>
+public sealed class WatchMemoryTests : IAsyncLifetime
+{
+    private static readonly string LongValue = new('v', 200_000);
+
+    private readonly List<IDisposable> _owned = [];
+    private TestServer _server = null!;
+    private EtcdCaller _etcd = null!;
+
+    private MemoryBudget Budget => _server.Service<NodeService>().Budget;
+
+    private WatchService Watches => _server.Service<WatchService>();
+
+    public async ValueTask InitializeAsync()
+    {
+        _server = await TestServer.StartReadyAsync(("max-memory", "256MiB"));
+        _etcd = Own(new EtcdCaller(_server.BaseAddress));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Enumerable.Reverse(_owned).ToList().ForEach(owned => owned.Dispose());
+        await _server.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Read_WithoutMemory_TakesOnlySmallChangesAndTheRestLater()
+    {
+        (WatchStream large, WatchStream small) = (await WatchAsync(Only("large")), await WatchAsync(Only("small")));
+        MemoryLimiter memory = Budget.Responses;
+        MemoryLimiter.Permit[] all =
+        [
+            .. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!),
+        ];
+        await _etcd.PutAsync("large", LongValue);
+        await _etcd.PutAsync("small", "v");
+
+        Assert.Single(await ReadAsync(small));
+        Assert.Empty(await PollAsync(large));
+
+        Array.ForEach(all, permit => permit.Dispose());
+        Assert.Equal(Assert.Single(await ReadAsync(large)).MemoryBytes, memory.UsedBytes);
+        Assert.Empty(await PollAsync(large));
+        Assert.Equal((0, 0), (memory.UsedBytes, Watches.BacklogBytes));
+    }
+
+    [Fact]
+    public async Task Cancel_WhileWatchesWaitForMemory_ReleasesTheWatchAndTheOthersGoOn()
+    {
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = _etcd.Open(EtcdMethods.Watch);
+        await CreateAsync(stream, "large");
+        await CreateAsync(stream, "small");
+        long bytes = Budget.Streams.UsedBytes;
+        await CreateAsync(stream, "large");
+        MemoryLimiter memory = Budget.Responses;
+        MemoryLimiter.Permit[] all =
+        [
+            .. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!),
+        ];
+        await _etcd.PutAsync("large", LongValue);
+        await _etcd.PutAsync("small", "v");
+        Assert.Equal(1, (await stream.NextAsync()).WatchId);
+
+        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
+
+        Assert.True((await stream.NextAsync()).Canceled);
+        await Eventually.HoldsAsync("the watch is released", () => Budget.Streams.UsedBytes == bytes);
+        Array.ForEach(all, permit => permit.Dispose());
+        Assert.True(await stream.NextAsync() is { WatchId: 0, Events.Count: 1 });
+    }
+
+    [Fact]
+    public async Task Stream_OfManyWatchesThatIsNotRead_StaysWithinTheBacklogAndMissesNothing()
+    {
+        // Each value counts twice, so these are 15 MiB for a backlog of 6.6 MiB.
+        const int Keys = 40;
+        WatchStream other = await WatchAsync(Only("last"));
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> paused = Own(new EtcdCaller(_server.BaseAddress))
+            .Open(EtcdMethods.Watch);
+        for (int i = 0; i < Keys; i++)
+        {
+            Assert.False((await CreateAsync(paused, $"k{i}")).Canceled);
+        }
+
+        for (int i = 0; i < Keys; i++)
+        {
+            await _etcd.PutAsync($"k{i}", LongValue);
+        }
+
+        await _etcd.PutAsync("last", LongValue);
+        Assert.Single(await ReadAsync(other));
+
+        // The messages that the client has not read are still in the backlog, which counts them.
+        Assert.InRange(Watches.BacklogBytes, 1 << 20, Budget.WatchBacklogBytes + (1 << 20));
+        Assert.InRange(Budget.Responses.UsedBytes, 0, 1 << 20);
+        List<string> keys = await paused
+            .ResponseStream.ReadAllAsync()
+            .Take(Keys)
+            .Select(one => Text(Assert.Single(one.Events!).Kv!.Key))
+            .ToListAsync();
+        Assert.Equal(Keys, keys.Distinct().Count());
+    }
+
+    [Fact]
+    public async Task Backlog_ChangeOfManyRanges_CountsOnceAndIsShared()
+    {
+        WatchStream[] watches = await Concurrently.RunAsync(50, i =>
+            WatchAsync(new WatchQuery(KvRange.From(Bytes($"a{i}"))))
+        );
+        WatchStream other = await WatchAsync(Only("0"));
+        await _etcd.PutAsync("k", LongValue);
+        await _etcd.PutAsync("0", "v");
+        await ReadAsync(other);
+
+        Assert.InRange(Watches.BacklogBytes, 2 * LongValue.Length, 3 * LongValue.Length);
+        Assert.Same((await ReadAsync(watches[0]))[0].Changes[0], (await ReadAsync(watches[^1]))[0].Changes[0]);
+    }
+
+    [Fact]
+    public async Task Streams_ClientHasUsedItsShare_AreRefusedOnBothApisAndTheRestGoesOn()
+    {
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> open = _etcd.Open(EtcdMethods.Watch);
+        Assert.False((await CreateAsync(open, "k")).Canceled);
+        Assert.InRange(Budget.Streams.UsedBytes, 14 << 10, 24 << 10);
+        List<MemoryLimiter.Permit> share = [];
+        while (Budget.Streams.TryAcquire(ClientId.OfAddress(IPAddress.Loopback), 1 << 10) is { } permit)
+        {
+            share.Add(permit);
+        }
+
+        Assert.Contains(
+            $"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)",
+            (await CreateAsync(open, "more")).CancelReason
+        );
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress))
+            .Open(EtcdMethods.Watch);
+        Assert.Equal(
+            StatusCode.ResourceExhausted,
+            (await Assert.ThrowsAsync<RpcException>(() => more.NextAsync())).StatusCode
+        );
+        await ProblemAssert.IsAsync(
+            ProblemType.Overloaded,
+            await _server.Client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead)
+        );
+        (
+            await Watches.WatchAsync(
+                new ServiceCallContext(default, RequiredPermission.Keys),
+                Only("of another client"),
+                after: null
+            )
+        ).Stream!.Dispose();
+        await _etcd.PutAsync("k", "v");
+        Assert.Single((await open.NextAsync()).Events!);
+
+        share.ForEach(permit => permit.Dispose());
+        Assert.False((await CreateAsync(open, "more")).Canceled);
+        open.Dispose();
+        await Eventually.HoldsAsync("the permits are released", () => Budget.Streams.UsedBytes == 0);
+    }
+
+    private static WatchQuery Only(string key) => new(KvRange.Only(Bytes(key)));
+
+    private static async Task<WatchResponse> CreateAsync(
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream,
+        string key
+    )
+    {
+        await stream.CreateAsync(new WatchCreateRequest { Key = Bytes(key) });
+        return await stream.NextAsync();
+    }
+
+    private static async Task<List<WatchedRevision>> PollAsync(WatchStream watch)
+    {
+        List<WatchedRevision> messages = [];
+        await new WatchReader(watch).ReadAsync(messages, TimeSpan.Zero, CancellationToken.None);
+        return messages;
+    }
+
+    private static async Task<List<WatchedRevision>> ReadAsync(WatchStream watch)
+    {
+        List<WatchedRevision> messages = [];
+        await Eventually.HoldsAsync("the watch has messages", async () =>
+            (messages = await PollAsync(watch)).Count > 0
+        );
+        return messages;
+    }
+
+    private async Task<WatchStream> WatchAsync(WatchQuery query) =>
+        Own(
+            (
+                await Watches.WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), query, after: null)
+            ).Stream!
+        );
+
+    private T Own<T>(T owned)
+        where T : IDisposable
+    {
+        lock (_owned)
+        {
+            _owned.Add(owned);
+            return owned;
+        }
+    }
+}
