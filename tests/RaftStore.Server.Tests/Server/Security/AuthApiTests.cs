@@ -8,7 +8,7 @@ using RaftStore.Server.Tests.Support;
 namespace RaftStore.Server.Tests.Security;
 
 /// <summary>
-/// Users, roles, tokens and logins. <see cref="Service.PermissionTests"/> tests who gets through to what. The tests
+/// Users, roles, tokens and logins. <see cref="PermissionTests"/> tests who gets through to what. The tests
 /// share a node, and each has users of its own.
 /// </summary>
 public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApiTests.Node>, IAsyncLifetime

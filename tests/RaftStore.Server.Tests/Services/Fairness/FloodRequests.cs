@@ -9,7 +9,7 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Services.Tests.Fairness;
 
-/// <summary>The table of <see cref="UnreadStreamsTests"/>: how to flood each endpoint of both APIs.</summary>
+/// <summary>The table of <c>UnreadStreamsTests</c>: how to flood each endpoint of both APIs.</summary>
 internal static class FloodRequests
 {
     /// <summary>The lease of the keys below <c>t/</c>, which the long requests read.</summary>
