@@ -22,7 +22,9 @@ public sealed class NativeAotTests
 
     private static readonly string[] KnownSilences =
     [
-        "src/Directory.Build.props: <IsAotCompatible>true, IL2104, IL3053",
+        // The three analyzers are off only in CI's build. The suite Analyzers and the native build run them.
+        "src/Directory.Build.props: <IsAotCompatible>true, IL2104, IL3053, "
+            + "<EnableAotAnalyzer>false, <EnableTrimAnalyzer>false, <EnableSingleFileAnalyzer>false",
         "src/RaftStore.Client/Serialization/RaftStoreJsonSerializer.cs: IL2026, IL3050",
         "src/RaftStore.Etcd/EtcdModel.cs: IL2091",
         "src/RaftStore.Node/Codec/ProtobufMessages.cs: IL2091",

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using RaftStore.Server.Requests;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
@@ -76,6 +75,5 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
             _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Not a node state."),
         };
 
-    private static string[] Lines([CallerFilePath] string thisFile = "") =>
-        File.ReadAllLines(Path.Combine(Path.GetDirectoryName(thisFile)!, "..", "..", "docs", "http-api.md"));
+    private static string[] Lines() => File.ReadAllLines(Path.Combine(Repository.Root, "docs", "http-api.md"));
 }

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon.CommandLine;
 
@@ -36,10 +35,10 @@ public sealed class FlagReferenceTests
             + HelpMarkdown.ExitCodes(ServerHelp.ExitCodes);
         if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
         {
-            File.WriteAllText(PagePath(), page);
+            File.WriteAllText(PagePath, page);
         }
 
-        Assert.Equal(page, File.ReadAllText(PagePath()));
+        Assert.Equal(page, File.ReadAllText(PagePath));
     }
 
     private static string Describe(FlagDefinition flag)
@@ -55,6 +54,5 @@ public sealed class FlagReferenceTests
             + string.Concat(facts.OfType<string>().Select(fact => $"- {fact}\n"));
     }
 
-    private static string PagePath([CallerFilePath] string thisFile = "") =>
-        Path.Combine(Path.GetDirectoryName(thisFile)!, "..", "..", "..", "docs", "reference", "flags.md");
+    private static string PagePath => Path.Combine(Repository.Root, "docs", "reference", "flags.md");
 }

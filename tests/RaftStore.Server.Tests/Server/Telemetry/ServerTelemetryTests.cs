@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Runtime.CompilerServices;
 using System.Text;
 using RaftStore.Etcd;
 using RaftStore.Server.Telemetry;
@@ -117,12 +116,11 @@ public sealed class ServerTelemetryTests(OneNode node) : IClassFixture<OneNode>
         page.Append(",\nand `other` for an unknown path.\n");
         if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
         {
-            await File.WriteAllTextAsync(PagePath(), page.ToString());
+            await File.WriteAllTextAsync(PagePath, page.ToString());
         }
 
-        Assert.Equal(page.ToString(), await File.ReadAllTextAsync(PagePath()));
+        Assert.Equal(page.ToString(), await File.ReadAllTextAsync(PagePath));
     }
 
-    private static string PagePath([CallerFilePath] string thisFile = "") =>
-        Path.Combine(Path.GetDirectoryName(thisFile)!, "..", "..", "..", "docs", "reference", "metrics.md");
+    private static string PagePath => Path.Combine(Repository.Root, "docs", "reference", "metrics.md");
 }
