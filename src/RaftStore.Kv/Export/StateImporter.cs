@@ -16,10 +16,12 @@ namespace RaftStore.Kv.Export;
 /// Every method throws <see cref="FormatException"/> for input that no store can hold. The importer is useless
 /// afterwards.
 /// </remarks>
-public sealed class StateImporter : IDisposable
+/// <param name="checksOnly">
+/// True to keep only keys and tables in memory. <see cref="Complete"/> then gives no store.
+/// </param>
+public sealed class StateImporter(bool checksOnly) : IDisposable
 {
     private readonly KvState _state = new(KvLimits.Default);
-    private readonly bool _checksOnly;
     private readonly long[] _stamp = new long[StateAnnex.NumbersPerKey];
     private Func<ReadOnlyMemory<byte>>? _annex;
     private ReadOnlyMemory<byte> _block;
@@ -29,12 +31,6 @@ public sealed class StateImporter : IDisposable
     private VersionTotals _totals;
     private long _lastModRevision;
     private bool _hasGivenStore;
-
-    /// <summary>Begins with an empty store.</summary>
-    /// <param name="checksOnly">
-    /// True to keep only keys and tables in memory. <see cref="Complete"/> then gives no store.
-    /// </param>
-    public StateImporter(bool checksOnly) => _checksOnly = checksOnly;
 
     /// <summary>The users and roles so far.</summary>
     public AuthView Auth => _state.Auth.Current;
@@ -160,10 +156,10 @@ public sealed class StateImporter : IDisposable
         KeyLookupResult was = _state.Versions.Find(item.Key);
         Require(
             was.Newest is null
-                && (_checksOnly ? lease == 0 || HasLease(lease) : _state.Reindex(item.Key, before: default, stamp)),
+                && (checksOnly ? lease == 0 || HasLease(lease) : _state.Reindex(item.Key, before: default, stamp)),
             "a key is repeated, or its lease does not exist"
         );
-        _state.Versions.Append(was, item.Key, _checksOnly ? [] : item.Value, stamp, isEvent: false);
+        _state.Versions.Append(was, item.Key, checksOnly ? [] : item.Value, stamp, isEvent: false);
         _totals.Add(item, replacedBytes: 0);
         _totals.Keys = _totals.Keys + 1;
         _lastModRevision = Math.Max(_lastModRevision, modRevision);
@@ -204,9 +200,9 @@ public sealed class StateImporter : IDisposable
             },
             _totals
         );
-        _hasGivenStore = !_checksOnly;
+        _hasGivenStore = !checksOnly;
         return (
-            _checksOnly ? null : new KvStore(_state),
+            checksOnly ? null : new KvStore(_state),
             new KvSnapshotInfo(
                 revision,
                 revision,

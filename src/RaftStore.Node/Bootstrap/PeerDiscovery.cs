@@ -26,7 +26,10 @@ namespace RaftStore.Node.Bootstrap;
 /// limits.
 /// </para>
 /// </remarks>
-public sealed class PeerDiscovery
+/// <param name="peerAddress">This node's peer address, host:port.</param>
+/// <param name="incarnation">A random number for this start of the process.</param>
+/// <param name="expect">The number of initial members; 0 for a node that only joins.</param>
+public sealed class PeerDiscovery(string name, string peerAddress, ulong incarnation, int expect)
 {
     /// <summary>The maximum number of nodes to probe in a round: far more than a cluster can have.</summary>
     public const int MaxProbed = 64;
@@ -43,10 +46,6 @@ public sealed class PeerDiscovery
     private const int MaxDissentingRounds = 3;
 
     private readonly Lock _gate = new();
-    private readonly string _name;
-    private readonly string _peerAddress;
-    private readonly ulong _incarnation;
-    private readonly int _expect;
     private readonly SortedDictionary<string, DiscoveredPeer> _known = new(StringComparer.Ordinal);
     private Configuration? _choice;
     private bool _isFirm;
@@ -54,33 +53,21 @@ public sealed class PeerDiscovery
     private bool _joins;
     private int _dissentingRounds;
 
-    /// <summary>Starts discovery with no list of initial members chosen yet.</summary>
-    /// <param name="peerAddress">This node's peer address, host:port.</param>
-    /// <param name="incarnation">A random number for this start of the process.</param>
-    /// <param name="expect">The number of initial members; 0 for a node that only joins.</param>
-    public PeerDiscovery(string name, string peerAddress, ulong incarnation, int expect)
-    {
-        _name = name;
-        _peerAddress = peerAddress;
-        _incarnation = incarnation;
-        _expect = expect;
-    }
-
     /// <summary>The number of initial members; 0 for a node that only joins.</summary>
-    public int Expect => _expect;
+    public int Expect => expect;
 
     /// <summary>
     /// Returns this node's proposed list of initial members, and whether this node has committed to the list. Records
     /// the sender as a candidate.
     /// </summary>
-    /// <param name="peerAddress">The sender's advertised peer address; may be empty.</param>
-    public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string peerAddress, long nowMs)
+    /// <param name="senderAddress">The sender's advertised peer address; may be empty.</param>
+    public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string senderAddress, long nowMs)
     {
         lock (_gate)
         {
-            if (sender != _name && peerAddress.Length > 0 && !_known.ContainsKey(sender) && _known.Count < MaxProbed)
+            if (sender != name && senderAddress.Length > 0 && !_known.ContainsKey(sender) && _known.Count < MaxProbed)
             {
-                _known.Add(sender, new DiscoveredPeer(peerAddress, nowMs));
+                _known.Add(sender, new DiscoveredPeer(senderAddress, nowMs));
             }
 
             return (_choice, _isFirm);
@@ -116,7 +103,7 @@ public sealed class PeerDiscovery
             [
                 .. listed
                     .Concat(_known.Values.Select(candidate => candidate.Address))
-                    .Where(address => address != _peerAddress)
+                    .Where(address => address != peerAddress)
                     .Distinct()
                     .Take(MaxProbed),
             ];
@@ -139,7 +126,7 @@ public sealed class PeerDiscovery
             PeerInfo[] others =
             [
                 .. results
-                    .Where(result => result.Node is { } node && node.Incarnation != _incarnation)
+                    .Where(result => result.Node is { } node && node.Incarnation != incarnation)
                     .Select(result => result.Node!)
                     .DistinctBy(node => (node.Name, node.Incarnation)),
             ];
@@ -152,7 +139,7 @@ public sealed class PeerDiscovery
     {
         foreach (ProbeResult result in results)
         {
-            if (result.Node is not { } node || node.Name == _name)
+            if (result.Node is not { } node || node.Name == name)
             {
                 continue;
             }
@@ -180,9 +167,9 @@ public sealed class PeerDiscovery
                 .Where(pair => nowMs - pair.Value.HeardMs > ForgottenAfterMs && !listed.Contains(pair.Value.Address))
                 .Select(pair => pair.Key),
         ];
-        foreach (string name in forgotten)
+        foreach (string peer in forgotten)
         {
-            _known.Remove(name);
+            _known.Remove(peer);
         }
     }
 
@@ -239,7 +226,7 @@ public sealed class PeerDiscovery
             return Wait("this node asked a formed cluster to add it, but none of its members responds now");
         }
 
-        if (_expect == 0)
+        if (expect == 0)
         {
             return Wait(
                 $"no node of a formed cluster responds{(error.Length > 0 ? $" ({error})" : "")}; without --bootstrap-expect this node only joins"
@@ -276,7 +263,7 @@ public sealed class PeerDiscovery
             return Wait($"{DescribeFound("")}; waiting for {dissenter?.Name ?? "all"} to agree");
         }
 
-        if (choice.FindByName(_name) is null)
+        if (choice.FindByName(name) is null)
         {
             return Wait(
                 $"waiting for {string.Join(", ", choice.Voters.Select(member => member.Name))} to bootstrap the cluster; this node will then join it"
@@ -291,7 +278,7 @@ public sealed class PeerDiscovery
     private DiscoveryStep DecideIfFirm(PeerInfo[] others)
     {
         bool agrees = _choice!.Voters.All(member =>
-            member.Name == _name
+            member.Name == name
             || others.Any(node =>
                 node.Name == member.Name
                 && (
@@ -326,7 +313,7 @@ public sealed class PeerDiscovery
         foreach (PeerInfo node in others)
         {
             if (
-                node.Name == _name
+                node.Name == name
                 || others.Any(other => other.Name == node.Name && other.Incarnation != node.Incarnation)
             )
             {
@@ -335,14 +322,14 @@ public sealed class PeerDiscovery
                     others
                         .Where(other => other.Name == node.Name)
                         .Select(other => other.PeerAddress)
-                        .Concat(node.Name == _name ? [_peerAddress] : [])
+                        .Concat(node.Name == name ? [peerAddress] : [])
                 );
                 return $"two nodes call themselves {node.Name}, at {where}: give every node its own --name";
             }
 
-            if (node.Stage == NodeStage.Discovering && node.Expect > 0 && node.Expect != _expect)
+            if (node.Stage == NodeStage.Discovering && node.Expect > 0 && node.Expect != expect)
             {
-                return $"{node.Name} ({node.PeerAddress}) expects {node.Expect} initial members, but this node expects {_expect}: "
+                return $"{node.Name} ({node.PeerAddress}) expects {node.Expect} initial members, but this node expects {expect}: "
                     + $"give all nodes the same --bootstrap-expect";
             }
         }
@@ -370,10 +357,10 @@ public sealed class PeerDiscovery
             .. _known
                 .Where(pair => pair.Value.IsEligible)
                 .Select(pair => (pair.Key, pair.Value.Address))
-                .Append((_name, _peerAddress))
+                .Append((name, peerAddress))
                 .OrderBy(member => member.Item1, StringComparer.Ordinal),
         ];
-        return all.Length < _expect ? null : InitialCluster.Create(all.Take(_expect));
+        return all.Length < expect ? null : InitialCluster.Create(all.Take(expect));
     }
 
     private string DescribeFound(string error)
@@ -383,10 +370,10 @@ public sealed class PeerDiscovery
             .. _known
                 .Where(pair => pair.Value.IsEligible)
                 .Select(pair => $"{pair.Key} ({pair.Value.Address})")
-                .Append($"{_name} ({_peerAddress})")
+                .Append($"{name} ({peerAddress})")
                 .Order(StringComparer.Ordinal),
         ];
-        return $"found {names.Length} of {_expect}: {string.Join(", ", names)}{(error.Length > 0 ? $"; {error}" : "")}";
+        return $"found {names.Length} of {expect}: {string.Join(", ", names)}{(error.Length > 0 ? $"; {error}" : "")}";
     }
 
     private static bool IsCandidate(PeerInfo node) =>

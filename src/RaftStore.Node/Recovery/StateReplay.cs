@@ -181,12 +181,7 @@ internal sealed class StateReplay
 
         foreach (Entry entry in batch)
         {
-            Configuration? configuration = ConfigurationCodec.TryDecode(entry.Payload);
-            Invariant.Check(
-                configuration is not null,
-                $"entry {entry.Id} is not a configuration, although its batch was checked"
-            );
-            BaseConfiguration = configuration;
+            BaseConfiguration = entry.DecodeConfiguration();
         }
     }
 }

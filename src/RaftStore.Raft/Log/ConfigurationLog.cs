@@ -76,12 +76,7 @@ internal sealed class ConfigurationLog
 
         foreach (Entry entry in batch)
         {
-            Configuration? configuration = ConfigurationCodec.TryDecode(entry.Payload);
-            Invariant.Check(
-                configuration is not null,
-                $"entry {entry.Id} is not a configuration, although its batch was checked"
-            );
-            _entries.Add((entry.Id.Index, configuration));
+            _entries.Add((entry.Id.Index, entry.DecodeConfiguration()));
         }
     }
 

@@ -44,6 +44,17 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
 
     /// <summary>The entry's bytes; valid as long as the batch.</summary>
     public ReadOnlySpan<byte> Payload { get; } = payload;
+
+    /// <summary>Decodes the payload of a configuration entry, which was checked with its batch.</summary>
+    public Configuration DecodeConfiguration()
+    {
+        Configuration? configuration = ConfigurationCodec.TryDecode(Payload);
+        Invariant.Check(
+            configuration is not null,
+            $"entry {Id} is not a configuration, although its batch was checked"
+        );
+        return configuration;
+    }
 }
 
 /// <summary>

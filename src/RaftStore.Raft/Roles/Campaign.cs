@@ -8,27 +8,18 @@ namespace RaftStore.Raft.Roles;
 /// The logic shared by pre-votes and elections. A campaign sends a request to every other voter, and retries until it
 /// wins or times out.
 /// </summary>
-internal sealed class Campaign
+/// <param name="request">Builds the request for a voter.</param>
+internal sealed class Campaign(CoreState state, Func<NodeId, Message> request)
 {
-    private readonly CoreState _state;
-    private readonly Func<NodeId, Message> _request;
     private long _nextRequestMs;
 
-    /// <summary>Creates a campaign; <paramref name="request"/> builds its requests.</summary>
-    public Campaign(CoreState state, Func<NodeId, Message> request)
-    {
-        _state = state;
-        _request = request;
-        Tally = new VoteTally(state.Configuration);
-    }
-
-    public VoteTally Tally { get; }
+    public VoteTally Tally { get; } = new(state.Configuration);
 
     /// <summary>Sends the request to every voter that has not responded.</summary>
     public void Request()
     {
-        _nextRequestMs = _state.NowMs + _state.Options.HeartbeatIntervalMs;
-        foreach (NodeId voter in _state.Configuration.AllVoterIds)
+        _nextRequestMs = state.NowMs + state.Options.HeartbeatIntervalMs;
+        foreach (NodeId voter in state.Configuration.AllVoterIds)
         {
             Request(voter);
         }
@@ -37,9 +28,9 @@ internal sealed class Campaign
     /// <summary>Sends the request to one voter, unless it has responded.</summary>
     public void Request(NodeId voter)
     {
-        if (voter != _state.Id && !Tally.HasResponded(voter))
+        if (voter != state.Id && !Tally.HasResponded(voter))
         {
-            _state.Output.Send(_request(voter));
+            state.Output.Send(request(voter));
         }
     }
 
@@ -49,7 +40,7 @@ internal sealed class Campaign
     /// </summary>
     public void RetryWhenDue()
     {
-        if (_state.NowMs >= _nextRequestMs)
+        if (state.NowMs >= _nextRequestMs)
         {
             Request();
         }

@@ -5,7 +5,7 @@ namespace RaftStore.Storage.Files;
 /// this object, so they continue in the copy after a <see cref="Rewrite"/>. Reads, writes and syncs are thread-safe;
 /// the other members need the guard's lock.
 /// </summary>
-internal sealed class HeldFile : IFile
+internal sealed class HeldFile(IFileSystem files) : IFile
 {
     /// <summary>
     /// How much is copied at a time. <c>SegmentPool</c> explains why larger writes would slow down the log.
@@ -15,13 +15,10 @@ internal sealed class HeldFile : IFile
     private const string CopyName = "copy" + DurableFiles.TemporarySuffix;
 
     private readonly Lock _gate = new();
-    private readonly IFileSystem _files;
     private IFile? _file;
     private FileId? _id;
     private long _minLengthBytes;
     private bool _wasTruncated;
-
-    internal HeldFile(IFileSystem files) => _files = files;
 
     /// <inheritdoc/>
     public long LengthBytes
@@ -76,10 +73,10 @@ internal sealed class HeldFile : IFile
     {
         lock (_gate)
         {
-            IFile opened = _files.Open(path, mode);
+            IFile opened = files.Open(path, mode);
             _file?.Dispose();
             _file = opened;
-            _id = _files.Stat(path)?.Id;
+            _id = files.Stat(path)?.Id;
             Volatile.Write(ref _minLengthBytes, opened.LengthBytes);
         }
     }
@@ -89,7 +86,7 @@ internal sealed class HeldFile : IFile
     {
         // Read this first, because another thread may be extending the file.
         long minLengthBytes = Volatile.Read(ref _minLengthBytes);
-        if (_files.Stat(path) is not { } found || found.Id != _id)
+        if (files.Stat(path) is not { } found || found.Id != _id)
         {
             return false;
         }
@@ -116,18 +113,18 @@ internal sealed class HeldFile : IFile
             }
 
             string temporary = DurableFiles.Combine(directory, CopyName);
-            if (_files.FileExists(temporary))
+            if (files.FileExists(temporary))
             {
-                _files.Delete(temporary);
+                files.Delete(temporary);
             }
 
-            if (_files.FreeBytes(directory) < File.LengthBytes)
+            if (files.FreeBytes(directory) < File.LengthBytes)
             {
                 return $"the disk has less than the {File.LengthBytes} free bytes that {path} needs";
             }
 
             CopyTo(temporary, copied);
-            _files.Rename(temporary, path);
+            files.Rename(temporary, path);
             Open(path, FileOpenMode.ReadWrite);
             return null;
         }
@@ -145,7 +142,7 @@ internal sealed class HeldFile : IFile
 
     private void CopyTo(string path, Action copied)
     {
-        using PeriodicSyncWriter copy = new(_files.Open(path, FileOpenMode.CreateNew));
+        using PeriodicSyncWriter copy = new(files.Open(path, FileOpenMode.CreateNew));
         byte[] piece = new byte[PieceBytes];
         while (File.Read(copy.WrittenBytes, piece) is > 0 and int count)
         {

@@ -7,30 +7,21 @@ namespace RaftStore.Storage.Wal;
 /// follow any entry. Terms change rarely, so they are run-length encoded. Byte totals are sampled at regular intervals;
 /// each sample is called a mark.
 /// </summary>
-internal sealed class LogMetadata
+/// <param name="before">The entry before the log's first entry.</param>
+/// <param name="markStepBytes">The precision of <see cref="LengthBytes"/>.</param>
+internal sealed class LogMetadata(EntryId before, long markStepBytes)
 {
-    private readonly long _markStepBytes;
     private readonly List<(long FirstIndex, long Term)> _terms = [];
     private readonly List<(long LastIndex, long TotalBytes)> _marks = [];
     private long _totalBytes;
     private long _purgedTotalBytes;
     private long _coveredTotalBytes;
 
-    /// <summary>An empty log.</summary>
-    /// <param name="before">The entry before the log's first entry.</param>
-    /// <param name="markStepBytes">The precision of <see cref="LengthBytes"/>.</param>
-    internal LogMetadata(EntryId before, long markStepBytes)
-    {
-        _markStepBytes = markStepBytes;
-        Base = before;
-        Last = before;
-    }
-
     /// <summary>The entry before the log's first entry.</summary>
-    internal EntryId Base { get; private set; }
+    internal EntryId Base { get; private set; } = before;
 
     /// <summary>The last entry, or <see cref="Base"/> if the log is empty.</summary>
-    internal EntryId Last { get; private set; }
+    internal EntryId Last { get; private set; } = before;
 
     /// <summary>The last entry that a snapshot is known to cover.</summary>
     internal long CoveredIndex { get; private set; }
@@ -58,7 +49,7 @@ internal sealed class LogMetadata
 
         Last = entries.Last;
         _totalBytes += recordBytes;
-        if (_marks.Count == 0 || _totalBytes - _marks[^1].TotalBytes >= _markStepBytes)
+        if (_marks.Count == 0 || _totalBytes - _marks[^1].TotalBytes >= markStepBytes)
         {
             _marks.Add((Last.Index, _totalBytes));
         }

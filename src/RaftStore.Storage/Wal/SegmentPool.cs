@@ -6,7 +6,8 @@ namespace RaftStore.Storage.Wal;
 /// Files that are ready to become segments. Each file is zero-filled or recycled, so writes allocate no space and
 /// change no metadata. Each file already has its final name, so switching to it needs no directory sync.
 /// </summary>
-internal sealed class SegmentPool
+/// <param name="nextSequence">The sequence of the next segment.</param>
+internal sealed class SegmentPool(IFileSystem files, string directory, WalOptions options, long nextSequence)
 {
     /// <summary>
     /// How much of a spare segment is written and synced at a time. Even on a slow disk (100 MiB/s), writing this many
@@ -24,33 +25,20 @@ internal sealed class SegmentPool
 
     private static readonly byte[] Zeros = new byte[ZeroWriteBytes];
 
-    private readonly IFileSystem _files;
-    private readonly string _directory;
-    private readonly WalOptions _options;
     private IFile? _building;
-    private long _firstSpare;
+    private long _firstSpare = nextSequence;
     private int _spareCount;
-
-    /// <summary>Starts without a spare.</summary>
-    /// <param name="nextSequence">The sequence of the next segment.</param>
-    internal SegmentPool(IFileSystem files, string directory, WalOptions options, long nextSequence)
-    {
-        _files = files;
-        _directory = directory;
-        _options = options;
-        _firstSpare = nextSequence;
-    }
 
     /// <summary>True if no spare is ready.</summary>
     internal bool NeedsSpare => _spareCount == 0;
 
     /// <summary>Bytes available for records in the spares.</summary>
-    internal long SpareBytes => (long)_spareCount * (_options.SegmentBytes - SegmentHeader.Bytes);
+    internal long SpareBytes => (long)_spareCount * (options.SegmentBytes - SegmentHeader.Bytes);
 
     /// <summary>How many bytes of the unfinished spare have been written.</summary>
     internal long BuiltBytes { get; private set; }
 
-    private string BuildPath => DurableFiles.Combine(_directory, BuildName);
+    private string BuildPath => DurableFiles.Combine(directory, BuildName);
 
     /// <summary>
     /// Adds the spare segment files found at startup to the pool. The files are renumbered consecutively. A spare file
@@ -65,7 +53,7 @@ internal sealed class SegmentPool
 
         if (spares.Count > 0)
         {
-            _files.SyncDirectory(_directory);
+            files.SyncDirectory(directory);
         }
     }
 
@@ -77,7 +65,7 @@ internal sealed class SegmentPool
         sequence = _firstSpare;
         _firstSpare++;
         _spareCount--;
-        return _files.Open(WalDirectory.SegmentPath(_directory, sequence), FileOpenMode.ReadWrite);
+        return files.Open(WalDirectory.SegmentPath(directory, sequence), FileOpenMode.ReadWrite);
     }
 
     /// <summary>If no spare segment is ready, writes a complete one before returning.</summary>
@@ -95,7 +83,7 @@ internal sealed class SegmentPool
     /// </returns>
     internal bool TryBuildSlice(long minFreeBytes)
     {
-        if (minFreeBytes > 0 && _files.FreeBytes(_directory) - (_options.SegmentBytes - BuiltBytes) < minFreeBytes)
+        if (minFreeBytes > 0 && files.FreeBytes(directory) - (options.SegmentBytes - BuiltBytes) < minFreeBytes)
         {
             return false;
         }
@@ -115,9 +103,9 @@ internal sealed class SegmentPool
     {
         try
         {
-            _building ??= DurableFiles.CreateOrReplace(_files, BuildPath);
+            _building ??= DurableFiles.CreateOrReplace(files, BuildPath);
             for (
-                long end = Math.Min(BuiltBytes + SliceBytes, _options.SegmentBytes);
+                long end = Math.Min(BuiltBytes + SliceBytes, options.SegmentBytes);
                 BuiltBytes < end;
                 BuiltBytes += Zeros.Length
             )
@@ -125,16 +113,16 @@ internal sealed class SegmentPool
                 _building.Write(BuiltBytes, Zeros);
             }
 
-            if (syncsEachSlice || BuiltBytes == _options.SegmentBytes)
+            if (syncsEachSlice || BuiltBytes == options.SegmentBytes)
             {
                 _building.DataSync();
             }
 
-            if (BuiltBytes == _options.SegmentBytes)
+            if (BuiltBytes == options.SegmentBytes)
             {
                 EndBuilding();
-                _files.Rename(BuildPath, WalDirectory.SegmentPath(_directory, _firstSpare + _spareCount));
-                _files.SyncDirectory(_directory);
+                files.Rename(BuildPath, WalDirectory.SegmentPath(directory, _firstSpare + _spareCount));
+                files.SyncDirectory(directory);
                 _spareCount++;
             }
         }
@@ -149,9 +137,9 @@ internal sealed class SegmentPool
     internal void Abandon()
     {
         EndBuilding();
-        if (_files.FileExists(BuildPath))
+        if (files.FileExists(BuildPath))
         {
-            _files.Delete(BuildPath);
+            files.Delete(BuildPath);
         }
     }
 
@@ -162,7 +150,7 @@ internal sealed class SegmentPool
         while (_spareCount > 1)
         {
             _spareCount--;
-            _files.Delete(WalDirectory.SegmentPath(_directory, _firstSpare + _spareCount));
+            files.Delete(WalDirectory.SegmentPath(directory, _firstSpare + _spareCount));
         }
     }
 
@@ -173,13 +161,13 @@ internal sealed class SegmentPool
     internal void Recycle(LogSegment segment)
     {
         // A recycled file keeps its old bytes, so it must stay with one key.
-        if (segment.Key == _options.Keys.Current)
+        if (segment.Key == options.Keys.Current)
         {
             Keep(segment.Sequence, segment.FileBytes);
         }
         else
         {
-            _files.Delete(WalDirectory.SegmentPath(_directory, segment.Sequence));
+            files.Delete(WalDirectory.SegmentPath(directory, segment.Sequence));
         }
     }
 
@@ -188,10 +176,10 @@ internal sealed class SegmentPool
 
     private void Keep(long sequence, long fileBytes)
     {
-        string path = WalDirectory.SegmentPath(_directory, sequence);
-        if (fileBytes != _options.SegmentBytes || _spareCount > _options.MaxRecycledSegments)
+        string path = WalDirectory.SegmentPath(directory, sequence);
+        if (fileBytes != options.SegmentBytes || _spareCount > options.MaxRecycledSegments)
         {
-            _files.Delete(path);
+            files.Delete(path);
             return;
         }
 
@@ -202,7 +190,7 @@ internal sealed class SegmentPool
         );
         if (sequence != target)
         {
-            _files.Rename(path, WalDirectory.SegmentPath(_directory, target));
+            files.Rename(path, WalDirectory.SegmentPath(directory, target));
         }
 
         _spareCount++;
@@ -210,7 +198,7 @@ internal sealed class SegmentPool
 
     private long LengthOf(long sequence)
     {
-        using IFile file = _files.Open(WalDirectory.SegmentPath(_directory, sequence), FileOpenMode.Read);
+        using IFile file = files.Open(WalDirectory.SegmentPath(directory, sequence), FileOpenMode.Read);
         return file.LengthBytes;
     }
 
