@@ -160,7 +160,8 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
             Stream[] streams = await Task.WhenAll(
                 watchers.Select(watcher =>
                     http.GetStreamAsync(
-                        $"{urls[watcher % urls.Length]}/v1/watch?prefix={Encoding.ASCII.GetString(WatchesAll(watcher) ? Requests.Prefix : Requests.Key(watcher))}",
+                        $"{urls[watcher % urls.Length]}/v1/watch?prefix="
+                            + $"{Encoding.ASCII.GetString(WatchesAll(watcher) ? Requests.Prefix : Requests.Key(watcher))}",
                         end
                     )
                 )

@@ -5,7 +5,8 @@ namespace RaftStore.Kv;
 /// </summary>
 /// <remarks>
 /// <code>
-///  0  kind 6, format 1, flags (bit 0: the range has an end, 1: keys only, 2: only count, 3: descending, 4 to 6: the order), 0
+///  0  kind 6, format 1, flags (bit 0: the range has an end, 1: keys only, 2: only count, 3: descending,
+///     4 to 6: the order), 0
 ///  4  u32  bytes of the start, which is inclusive
 ///  8  u32  bytes of the end, which is exclusive; 0 if there is none
 /// 12  u32  maximum number of items; 0 for all

@@ -10,7 +10,8 @@ namespace RaftStore.Orleans;
 /// <remarks><code>
 /// clusters/SERVICE/CLUSTER/version              the table's version; a missing key is version 0
 /// clusters/SERVICE/CLUSTER/silos/ADDRESS        a SiloRow
-/// clusters/SERVICE/CLUSTER/heartbeats/ADDRESS   the silo's last heartbeat; a separate key, so that heartbeats do not change the row's ETag
+/// clusters/SERVICE/CLUSTER/heartbeats/ADDRESS   the silo's last heartbeat; a separate key,
+///                                               so that heartbeats do not change the row's ETag
 /// </code></remarks>
 internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
 {

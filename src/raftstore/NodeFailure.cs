@@ -34,15 +34,15 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
             ),
             StorageIoException io => new NodeFailure(
                 LogWrite,
-                $"{io.Message}. No acknowledged write is lost. Check the disk (dmesg, smartctl), then start the node again: it recovers, or says what is "
-                    + $"damaged."
+                $"{io.Message}. No acknowledged write is lost. Check the disk (dmesg, smartctl), then start the node "
+                    + $"again: it recovers, or says what is damaged."
             ),
             DataDirectoryException { IsInaccessible: true } directory => new NodeFailure(LogWrite, directory.Message),
             DataDirectoryException directory => new NodeFailure(DataDirectory, directory.Message),
             RaftInvariantException broken => new NodeFailure(
                 Invariant,
-                $"A safety rule is broken: {broken.Message}. The node stopped before it could do harm. Copy its data directory before you start it again, and "
-                    + $"please report this with the log."
+                $"A safety rule is broken: {broken.Message}. The node stopped before it could do harm. Copy its data "
+                    + $"directory before you start it again, and please report this with the log."
             ),
             ApplyException { InnerException: OutOfMemoryException cause } failed => new NodeFailure(
                 Invariant,
@@ -60,13 +60,15 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
             ApplyException failed => new NodeFailure(Invariant, Describe(failed)),
             KvInvariantException broken => new NodeFailure(
                 Invariant,
-                $"The state in memory is corrupt: {broken.Message}. The node stopped before it could spread. Start it again: it rebuilds its state from its "
-                    + $"snapshot and log. If this happens again, check the machine's memory, and please report it with the log."
+                $"The state in memory is corrupt: {broken.Message}. The node stopped before it could spread. Start it "
+                    + $"again: it rebuilds its state from its snapshot and log. If this happens again, check the "
+                    + $"machine's memory, and please report it with the log."
             ),
             OutOfMemoryException => new NodeFailure(
                 Invariant,
-                "Out of memory. No acknowledged write is lost. The whole store is held in memory: give the process more and start it again. On the other "
-                    + "nodes, delete keys and compact, or lower the quota (kvctl settings), before they run out too."
+                "Out of memory. No acknowledged write is lost. The whole store is held in memory: give the process "
+                    + "more and start it again. On the other nodes, delete keys and compact, or lower the quota "
+                    + "(kvctl settings), before they run out too."
             ),
             SettingsException or IOException or ArgumentException or FormatException => new NodeFailure(
                 Settings,
@@ -74,8 +76,8 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
             ),
             _ => new NodeFailure(
                 Invariant,
-                $"Unexpected failure ({exception.GetType().Name}): {exception.Message.TrimEnd('.')}. The node stopped because its state can no longer be trusted. "
-                    + $"Please report this with the log."
+                $"Unexpected failure ({exception.GetType().Name}): {exception.Message.TrimEnd('.')}. The node stopped "
+                    + "because its state can no longer be trusted. Please report this with the log."
             ),
         };
 

@@ -5,7 +5,8 @@ namespace RaftStore.Backup.Bolt;
 /// no header. An element's offset is the distance from the element to its key, which the value follows.
 /// <code>
 /// page    u64 number | u16 kind | u16 elements | u32 overflow pages | body
-/// meta    u32 magic | u32 version | u32 page size | u32 0 | the root bucket | u64 free list's page | u64 pages | u64 transaction | u64 FNV-1a
+/// meta    u32 magic | u32 version | u32 page size | u32 0 | the root bucket | u64 free list's page | u64 pages |
+///         u64 transaction | u64 FNV-1a
 /// leaf    for each element: u32 1 for a bucket, else 0 | u32 offset | u32 key's length | u32 value's length
 /// branch  for each element: u32 offset | u32 key's length | u64 child's page
 /// bucket  u64 root page | u64 sequence | a leaf page, if the root page is 0

@@ -19,7 +19,8 @@ namespace RaftStore.Backup.EtcdFiles;
 /// </summary>
 /// <remarks>etcd's numbers are big-endian, and numbered fields are protobuf. See also <see cref="EtcdAuthBuckets"/>.
 /// <code>
-/// key    i64 revision, "_", i64 position, and "t" for a tombstone: 1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6 lease
+/// key    i64 revision, "_", i64 position, and "t" for a tombstone: 1 key, 2 create revision, 3 mod revision,
+///        4 version, 5 value, 6 lease
 /// lease  i64 id: 1 id, 2 time to live in seconds
 /// meta   finishedCompactRev, scheduledCompactRev: a revision, as in the bucket key
 /// </code></remarks>

@@ -92,8 +92,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Essentials,
             "join",
             "URL[,URL]",
-            "Joins a running cluster: the client URLs of some of its members. The node catches up as a learner, then becomes a voter. A node that has already "
-                + "joined simply restarts. Not with --cluster or --discover."
+            "Joins a running cluster: the client URLs of some of its members. The node catches up as a learner, then "
+                + "becomes a voter. A node that has already joined simply restarts. Not with --cluster or --discover."
         );
 
     public string? JoinTokenFile { get; } =
@@ -101,8 +101,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Joining,
             "join-token-file",
             "FILE",
-            "A file with a token that has the permission 'members', to join a cluster with authentication. It is read only while the node joins. Without it, "
-                + "the cluster sees this node's certificate."
+            "A file with a token that has the permission 'members', to join a cluster with authentication. It is "
+                + "read only while the node joins. Without it, the cluster sees this node's certificate."
         );
 
     public string? DiscoverUrl { get; } =
@@ -110,9 +110,10 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Joining,
             "discover",
             "dns://NAME:PORT",
-            "Finds the other nodes through DNS: the A and AAAA records of NAME, with PORT as the peer port of all of them. The node joins the cluster that it "
-                + "finds, or bootstraps one with --bootstrap-expect. Later, this only helps to find members that have moved. Add ?server=ADDRESS:PORT to ask "
-                + "that DNS server instead of the system's resolver. Not with --cluster or --join."
+            "Finds the other nodes through DNS: the A and AAAA records of NAME, with PORT as the peer port of all of "
+                + "them. The node joins the cluster that it finds, or bootstraps one with --bootstrap-expect. Later, "
+                + "this only helps to find members that have moved. Add ?server=ADDRESS:PORT to ask that DNS server "
+                + "instead of the system's resolver. Not with --cluster or --join."
         );
 
     public int BootstrapExpect { get; init; } =
@@ -122,8 +123,9 @@ internal sealed record ServerSettings(FlagSet Flags)
             0,
             1,
             MaxInitialMembers,
-            "How many new nodes --discover must find, including this one, before they bootstrap a cluster; the same number on all. If there are more, the first "
-                + "by name are the initial members and the others join as spares. Without it, this node only joins."
+            "How many new nodes --discover must find, including this one, before they bootstrap a cluster; the same "
+                + "number on all. If there are more, the first by name are the initial members and the others join "
+                + "as spares. Without it, this node only joins."
         );
 
     public int? DeadMemberTimeoutMs { get; init; } =
@@ -133,8 +135,9 @@ internal sealed record ServerSettings(FlagSet Flags)
             Minute,
             Second,
             500 * Hour,
-            "How long a voter must be gone before a node that has joined with --discover takes its place. Until then, such a node waits as a spare, unless the "
-                + "cluster has fewer voters than its setting 'voters'. A spare that is gone for this long is removed. With 'none', nobody is replaced, and "
+            "How long a voter must be gone before a node that has joined with --discover takes its place. Until "
+                + "then, such a node waits as a spare, unless the cluster has fewer voters than its setting "
+                + "'voters'. A spare that is gone for this long is removed. With 'none', nobody is replaced, and "
                 + "--discover adds one more voter, as --join does. Give all nodes the same value."
         );
 
@@ -142,9 +145,10 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Switch(
             FlagGroup.Joining,
             "rejoin",
-            "With --join or --discover: if the data directory is empty, this node replaces the member that has its name and peer address. It gets a new id, and "
-                + "a majority of the members must be running. Without this flag, the node is refused until you run kvctl member replace; with "
-                + "--discover, it waits for --dead-member-timeout."
+            "With --join or --discover: if the data directory is empty, this node replaces the member that has its "
+                + "name and peer address. It gets a new id, and a majority of the members must be running. Without "
+                + "this flag, the node is refused until you run kvctl member replace; with --discover, it waits for "
+                + "--dead-member-timeout."
         );
 
     public bool IsReadReplica { get; init; } =
@@ -176,8 +180,9 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Placement,
             "zone",
             "NAME",
-            "This node's failure domain, such as an availability zone or a rack: 1 to 63 letters, digits, '.', '_' or '-'. kvctl status then says which zone's "
-                + "loss the cluster survives, and clients can read from their own zone. An empty name means no zone."
+            "This node's failure domain, such as an availability zone or a rack: 1 to 63 letters, digits, '.', '_' "
+                + "or '-'. kvctl status then says which zone's loss the cluster survives, and clients can read from "
+                + "their own zone. An empty name means no zone."
         );
 
     public int LeaderPriority { get; init; } =
@@ -230,8 +235,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Tls,
             "tls-cert",
             "FILE",
-            "The certificate for clients, in PEM: this node's, then any intermediate ones. --listen must then use https://. All certificate files are reloaded "
-                + "when they change."
+            "The certificate for clients, in PEM: this node's, then any intermediate ones. --listen must then use "
+                + "https://. All certificate files are reloaded when they change."
         );
 
     public string? TlsKey { get; } = Flags.Text(FlagGroup.Tls, "tls-key", "FILE", "The key of --tls-cert.");
@@ -289,7 +294,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Tls,
             "issuer-token-file",
             "URL=FILE,...",
-            "For an issuer that shows its keys only to known callers, such as Kubernetes: the file with a bearer token, which is sent only to the server at URL."
+            "For an issuer that shows its keys only to known callers, such as Kubernetes: the file with a bearer "
+                + "token, which is sent only to the server at URL."
         );
 
     public string? AuditPath { get; } =
@@ -297,8 +303,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Monitoring,
             "audit-log",
             "FILE",
-            "Writes a line for each request to this file: the caller, its address, the action, the keys and the outcome, but never a value. "
-                + "With -, the lines go to standard output."
+            "Writes a line for each request to this file: the caller, its address, the action, the keys and the "
+                + "outcome, but never a value. With -, the lines go to standard output."
         );
 
     public long MaxAuditFileBytes { get; } =
@@ -332,8 +338,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Monitoring,
             "otlp-endpoint",
             "URL",
-            "Sends traces to this OpenTelemetry collector: over gRPC if its port is 4317, otherwise over HTTP. The standard OTEL_ variables set the protocol, "
-                + "headers and sampling.",
+            "Sends traces to this OpenTelemetry collector: over gRPC if its port is 4317, otherwise over HTTP. The "
+                + "standard OTEL_ variables set the protocol, headers and sampling.",
             "OTEL_EXPORTER_OTLP_ENDPOINT, or no tracing"
         );
 
@@ -405,8 +411,9 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Storage,
             "data-key-file",
             "FILE",
-            "Encrypts the log and the snapshots with the first key in this file. Its other lines are older keys, which only decrypt. Create a key with: openssl "
-                + "rand -hex 32. The file is read at the start, and the node waits for it."
+            "Encrypts the log and the snapshots with the first key in this file. Its other lines are older keys, "
+                + "which only decrypt. Create a key with: openssl rand -hex 32. The file is read at the start, and "
+                + "the node waits for it."
         );
 
     public long QuotaBytes { get; init; } =
@@ -416,8 +423,9 @@ internal sealed record ServerSettings(FlagSet Flags)
             0,
             16 * KiB,
             TiB,
-            "The largest store that this node can hold. At this size, the whole cluster is read-only until you clear readOnly, as in etcd. Without it, only the "
-                + "cluster's setting quotaBytes applies, which accepts puts again as soon as there is space."
+            "The largest store that this node can hold. At this size, the whole cluster is read-only until you clear "
+                + "readOnly, as in etcd. Without it, only the cluster's setting quotaBytes applies, which accepts "
+                + "puts again as soon as there is space."
         );
 
     public long SnapshotLogBytes { get; init; } =
@@ -445,8 +453,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Backups,
             "backup-to",
             "DIR|s3://BUCKET/PREFIX",
-            "Takes backups and archives changes to this directory or bucket; see kvctl backup. Give all nodes the same --backup flags. Credentials for S3 come "
-                + "from the AWS_* variables."
+            "Takes backups and archives changes to this directory or bucket; see kvctl backup. Give all nodes the "
+                + "same --backup flags. Credentials for S3 come from the AWS_* variables."
         );
 
     public int BackupIntervalMs { get; init; } =
@@ -514,8 +522,8 @@ internal sealed record ServerSettings(FlagSet Flags)
             FlagGroup.Backups,
             "backup-key-file",
             "FILE",
-            "Encrypts backups with the first key in this file: 32 bytes in hexadecimal or base64. Create a key with: openssl rand -hex 32. "
-                + "Without the key, no backup can be restored."
+            "Encrypts backups with the first key in this file: 32 bytes in hexadecimal or base64. Create a key with: "
+                + "openssl rand -hex 32. Without the key, no backup can be restored."
         );
 
     public string? BackupS3Endpoint { get; } =
@@ -638,8 +646,8 @@ internal sealed record ServerSettings(FlagSet Flags)
         Flags.Switch(
             FlagGroup.Testing,
             "enable-fault-injection",
-            "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs --insecure "
-                + "if --listen is not on loopback."
+            "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log "
+                + "or skew its clock. Also needs --insecure if --listen is not on loopback."
         );
 
     /// <summary>

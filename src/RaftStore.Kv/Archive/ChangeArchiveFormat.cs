@@ -29,7 +29,8 @@ public sealed record ChangeArchiveHeader(
 ///   8  u32  the rules version; see RulesVersionTable.FormatOf
 ///  12  u32  records
 ///  16  i64  the fields of ChangeArchiveHeader, in their order
-///  64  the records of the settings, the users, the rules version, the quotas (without usage), the deleted accounts and the leaders' clocks,
+///  64  the records of the settings, the users, the rules version, the quotas (without usage),
+///      the deleted accounts and the leaders' clocks,
 ///      as of the last change; the recent changes of tables, at least one; one link; then the changes, oldest first
 ///
 /// record
@@ -41,13 +42,15 @@ public sealed record ChangeArchiveHeader(
 ///
 /// change
 ///   0  i64  revision
-///   8  i64  with an attribution, the cluster time; otherwise a time of day by which the change had been made, in milliseconds since 1970
+///   8  i64  with an attribution, the cluster time; otherwise a time of day by which the change had been made,
+///           in milliseconds since 1970
 ///  16  i64  version; 0 marks a deletion
 ///  24  i64  lease; 0 for none, and in a deletion
 ///  32  u32  bytes of the key; the top bit is set if an attribution follows
 ///  36  u32  bytes of the value
 ///  40  only with an attribution: i64 the leader's time of day, i64 account
-///      only with a lease: its i64 time to live in milliseconds (0 if the lease has ended since), i64 kind and i64 owner
+///      only with a lease: its i64 time to live in milliseconds (0 if the lease has ended since),
+///        i64 kind and i64 owner
 ///      the key and the value
 /// </code>
 /// </remarks>

@@ -11,8 +11,10 @@ namespace RaftStore.Kv.Commands;
 /// </summary>
 /// <remarks>
 /// <code>
-///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence, 3: the credential is a JWT), 0
-///  4  the credential:       i64 the account's number, i64 the secret's revision, i64 the expiry; for a JWT, then i64 its key and i64 its rule
+///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence,
+///     3: the credential is a JWT), 0
+///  4  the credential:       i64 the account's number, i64 the secret's revision, i64 the expiry; for a JWT,
+///                           then i64 its key and i64 its rule
 ///     the idempotency key:  i64 the acknowledged sequence number, u16 bytes of the key, the key in visible ASCII
 ///     the fence:            i64 the token, u16 bytes of the lock's name, the name as UTF-8
 ///     the command

@@ -11,7 +11,8 @@ namespace RaftStore.Kv.Export;
 /// the header and the tables, as in a snapshot
 /// u128     the sum of the hashes of the versions in history. With the keys, it gives the header's state hash
 /// i64      the cluster time of the newest change in history; 0 if there is none
-/// for each key, newest first: ordinal, cluster time, time of day, account. Each is a zigzag varint: the difference from the key before
+/// for each key, newest first: ordinal, cluster time, time of day, account. Each is a zigzag varint:
+///   the difference from the key before
 /// </code>
 /// </remarks>
 public static class StateAnnex

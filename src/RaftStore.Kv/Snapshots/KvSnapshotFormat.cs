@@ -49,7 +49,8 @@ namespace RaftStore.Kv.Snapshots;
 ///  16  i64  version; 0 marks a tombstone
 ///  24  i64  lease
 ///  32  i64  cluster time of the entry that made it, ms
-///  40  u32  bytes of the value as it is stored; bit 31 is set if an attribution follows, and bit 30 if the value is compressed
+///  40  u32  bytes of the value as it is stored; bit 31 is set if an attribution follows,
+///           and bit 30 if the value is compressed
 ///  44  i32  ordinal: the number of earlier changes in the same revision
 ///  48  the attribution, if there is one: i64 time of day, i64 account
 ///      the value; a compressed one is its original length as an i32, then an LZ4 block

@@ -316,7 +316,8 @@ internal sealed class LeaseTable : StateTable
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
 /// 16  i64  cluster time of the renewal
-/// 24  i64  0; or 1 for a single-key lease, 2 for a session, else 0; plus 4 if the lease is renewed in memory, and 8 if it has a lock owner
+/// 24  i64  0; or 1 for a single-key lease, 2 for a session, else 0; plus 4 if the lease is renewed in memory,
+///          and 8 if it has a lock owner
 /// 32  i64  0, or the session's highest settled sequence number
 /// 40  i64  0, or the account that granted the lease
 /// 48  i64  0, or the token of the lock's claim

@@ -125,8 +125,8 @@ public static class HandshakeRules
             return Refuse(
                 self,
                 HandshakeRefusal.Version,
-                $"{self.Name} speaks versions {MinVersion} to {MaxVersion} of the peer protocol, {request.SenderName} speaks {request.MinVersion} to "
-                    + $"{request.MaxVersion}"
+                $"{self.Name} speaks versions {MinVersion} to {MaxVersion} of the peer protocol, {request.SenderName} "
+                    + $"speaks {request.MinVersion} to {request.MaxVersion}"
             );
         }
 
@@ -215,8 +215,9 @@ public static class HandshakeRules
         Refuse(
             self,
             HandshakeRefusal.Sender,
-            $"neither {self.Name} nor any member that it reaches lists {request.SenderName}. If that node really joined while {self.Name} was away, start one of "
-                + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate"
+            $"neither {self.Name} nor any member that it reaches lists {request.SenderName}. If that node really "
+                + $"joined while {self.Name} was away, start one of the older members, or restart {self.Name} with "
+                + $"--peer-trust and the name in that node's certificate"
         );
 
     /// <summary>

@@ -8,13 +8,15 @@ namespace RaftStore.Raft.Membership;
 /// <remarks>
 /// Little-endian:
 /// <code>
-///  0  u8   format: 2 if any member has a placement (a zone, a leader priority, or the role of read replica), otherwise 1
+///  0  u8   format: 2 if any member has a placement (a zone, a leader priority, or the role of read replica),
+///          otherwise 1
 ///  1  u8   the wanted number of voters; 0 if the configuration has exactly that many
 ///  2  u16  number of members, at least 1
 ///  4  u32  the next id
 ///  8  the members in order of their ids, each:
 ///      0  u32  id
-///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote | 8 read replica (format 2) | 16 spare; 0 for any other learner
+///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote | 8 read replica (format 2) |
+///              16 spare; 0 for any other learner
 ///      5  u32  id of the member it replaces, or 0
 ///      9  u64  instance, or 0
 ///     17  three texts: name, peer address, client address, each u16 length in bytes | UTF-8

@@ -22,7 +22,8 @@ internal static class OutcomeMapper
             WriteCertainty.NotApplied => OfRefusal(outcome.Reason, isWrite: true),
             WriteCertainty.Unknown => new Problem(
                 ProblemType.Timeout,
-                "The write was sent to the cluster, but no response came in time: it may have been applied, or may still be. Read the key before you write again."
+                "The write was sent to the cluster, but no response came in time: it may have been applied, or may "
+                    + "still be. Read the key before you write again."
             ),
             _ => throw new ArgumentOutOfRangeException(nameof(outcome), outcome.Certainty, "Not a certainty."),
         };
@@ -45,8 +46,9 @@ internal static class OutcomeMapper
     public static Problem TooCostly(long limit) =>
         new(
             ProblemType.RangeTooLarge,
-            $"This request costs more than the {limit} that the setting requestCostMax allows, so nothing was changed. A key of a range costs 1 to read or "
-                + "delete, and more to compare or revert. Use fewer or smaller ranges in several requests, or raise the setting."
+            $"This request costs more than the {limit} that the setting requestCostMax allows, so nothing was "
+                + "changed. A key of a range costs 1 to read or delete, and more to compare or revert. Use fewer or "
+                + "smaller ranges in several requests, or raise the setting."
         );
 
     /// <summary>The error of a read replica that has joined, but has not caught up yet.</summary>
@@ -111,14 +113,15 @@ internal static class OutcomeMapper
             KvStatus.TooCostly => TooCostly(limit: result.Version),
             KvStatus.RangeTooLarge => new Problem(
                 ProblemType.RangeTooLarge,
-                "This needs more of the memory budget than one transaction may take: 16 MiB for the previous values of single "
-                    + "keys, and 32 MiB or a sixteenth of the quota for its puts. Do it in parts."
+                "This needs more of the memory budget than one transaction may take: 16 MiB for the previous values "
+                    + "of single keys, and 32 MiB or a sixteenth of the quota for its puts. Do it in parts."
             ),
             KvStatus.QuotaReached => new Problem(
                 ProblemType.QuotaReached,
-                "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and locks take the whole quota: delete some, or raise "
-                    + "--max-memory of the smallest voter, which the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run "
-                    + "'kvctl settings set readOnly=0'. A node's --quota also counts the history, until you compact it."
+                "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and "
+                    + "locks take the whole quota: delete some, or raise --max-memory of the smallest voter, which "
+                    + "the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run 'kvctl "
+                    + "settings set readOnly=0'. A node's --quota also counts the history, until you compact it."
             ),
             KvStatus.PrefixQuotaReached when result.Quota is { } quota => QuotaExceeded(quota),
             KvStatus.TooManyQuotas => new Problem(
@@ -183,8 +186,9 @@ internal static class OutcomeMapper
             ),
             KvStatus.SessionExpired => new Problem(
                 ProblemType.SessionExpired,
-                "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
-                    + "Read the keys, then continue with a new session (POST /v1/sessions). To write without a session, use a key that is not NUMBER.NUMBER."
+                "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an "
+                    + "earlier try may have been applied, this one was not. Read the keys, then continue with a new "
+                    + "session (POST /v1/sessions). To write without a session, use a key that is not NUMBER.NUMBER."
             ),
 
             // In a ResultForgotten result, the Version field is a flag: 1 if the transaction's failure branch ran, and
@@ -193,7 +197,8 @@ internal static class OutcomeMapper
                 ProblemType.ResultForgotten,
                 result.Version == 0
                     ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."
-                    : $"A comparison failed, and the failure branch was applied by revision {result.Revision}. The response was too long to keep. Read the keys."
+                    : $"A comparison failed, and the failure branch was applied by revision {result.Revision}. The "
+                        + "response was too long to keep. Read the keys."
             ),
             KvStatus.Forbidden or KvStatus.Unauthenticated => Denied(
                 isAuthenticated: result.Status == KvStatus.Forbidden
@@ -214,9 +219,10 @@ internal static class OutcomeMapper
         ];
         return new Problem(
             ProblemType.PrefixQuotaReached,
-            $"This write would exceed the quota of the prefix '{quota.Name}', which uses {string.Join(" and ", usage.OfType<string>())}. Nothing was written. "
-                + "Delete or shrink keys under the prefix, or ask an administrator to raise the quota (kvctl quota set). "
-                + $"Try again after that, or in {QuotaRetrySeconds} s if keys expire."
+            $"This write would exceed the quota of the prefix '{quota.Name}', which uses "
+                + $"{string.Join(" and ", usage.OfType<string>())}. Nothing was written. Delete or shrink keys under "
+                + "the prefix, or ask an administrator to raise the quota (kvctl quota set). Try again after that, "
+                + $"or in {QuotaRetrySeconds} s if keys expire."
         )
         {
             RetryAfterSeconds = QuotaRetrySeconds,
@@ -250,16 +256,16 @@ internal static class OutcomeMapper
             },
             RefusalReason.DiskFull => new Problem(
                 ProblemType.DiskFull,
-                "Too few members have disk space for a put. Free space on the disks that kvctl status shows as full, and replace quarantined members. "
-                    + "Or delete keys and compact, which ends undo."
+                "Too few members have disk space for a put. Free space on the disks that kvctl status shows as full, "
+                    + "and replace quarantined members. Or delete keys and compact, which ends undo."
             )
             {
                 IsOfThisNode = true,
             },
             RefusalReason.LowOnMemory => new Problem(
                 ProblemType.Overloaded,
-                "The leader is short of memory, so it refuses puts; reads, deletions and compactions still work. Delete keys and compact, or give it more "
-                    + "memory (its /v1/status shows the limit)."
+                "The leader is short of memory, so it refuses puts; reads, deletions and compactions still work. "
+                    + "Delete keys and compact, or give it more memory (its /v1/status shows the limit)."
             ),
             RefusalReason.Diverged => Diverged(),
             RefusalReason.Loading => Loading(),

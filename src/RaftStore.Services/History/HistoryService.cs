@@ -251,9 +251,11 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
                     KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
                     KvStatus.RangeTooLarge => new Problem(
                         ProblemType.RangeTooLarge,
-                        "The revert does not fit, so nothing was changed. The history must keep the values that it replaces, and the rest of a revision that "
-                            + "it takes back in part. The store must hold the restored values beside their old versions. Raise the setting historyPercent or the "
-                            + "quota, or revert a prefix that covers the whole revision. Deleting keys may push the old values out of the history."
+                        "The revert does not fit, so nothing was changed. The history must keep the values that it "
+                            + "replaces, and the rest of a revision that it takes back in part. The store must hold "
+                            + "the restored values beside their old versions. Raise the setting historyPercent or "
+                            + "the quota, or revert a prefix that covers the whole revision. Deleting keys may push "
+                            + "the old values out of the history."
                     ),
                     _ => outcome.Problem,
                 }

@@ -74,8 +74,9 @@ internal static class MemberProblems
     public static Problem NotDeadYet(Member? holder) =>
         new(
             ProblemType.NotProposed,
-            $"The member {holder?.Name} at {holder?.PeerAddress} has this node's name or peer address. If it is a voter or a spare, this node can join once it has "
-                + "been gone for --dead-member-timeout. Otherwise remove it, or use another name and address."
+            $"The member {holder?.Name} at {holder?.PeerAddress} has this node's name or peer address. If it is a "
+                + "voter or a spare, this node can join once it has been gone for --dead-member-timeout. Otherwise "
+                + "remove it, or use another name and address."
         );
 
     /// <summary>The error for a change that the cluster's members do not allow.</summary>

@@ -16,7 +16,8 @@ namespace RaftStore.Storage.Encryption;
 ///  8  u32  the key's id
 /// 12  16 bytes of salt
 /// 28  u32  CRC-32C of everything before it
-/// 32  chunks of 65,536 bytes, or fewer in the last. Each is a message of Cipher, with its number from 0 (an i64) as associated data
+/// 32  chunks of 65,536 bytes, or fewer in the last. Each is a message of Cipher,
+///     with its number from 0 (an i64) as associated data
 /// </code>
 /// </remarks>
 public sealed class EncryptedFile : ChunkedFile, IFile

@@ -26,7 +26,8 @@ namespace RaftStore.Storage.Snapshots;
 /// Then blocks of content, each:
 /// <code>
 ///  0  u32  length of the bytes, 1 to 262144
-///  4  u32  CRC-32C of the length and the bytes, seeded with the previous block's CRC (the header's CRC for the first block)
+///  4  u32  CRC-32C of the length and the bytes, seeded with the previous block's CRC (the header's CRC for the first
+///          block)
 ///  8  the bytes
 /// </code>
 /// Then the trailer, 64 bytes:

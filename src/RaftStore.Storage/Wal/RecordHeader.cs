@@ -36,7 +36,8 @@ internal enum RecordKind : byte
 /// 25  three zero bytes
 /// 28  u32  epoch: how many times the log had been opened
 /// 32  u32  length of the body in bytes, without padding
-/// 36  u32  checksum of the body: for a batch in plaintext, the CRC in its first four bytes; otherwise the body's CRC-32C
+/// 36  u32  checksum of the body: for a batch in plaintext, the CRC in its first four bytes;
+///          otherwise the body's CRC-32C
 /// 40  i64  commit index at the time of the persist request; no later record truncates an entry up to this index
 /// 48  u64  segment …
 /// 56  u64  … and offset up to which the log was durable when this record was written

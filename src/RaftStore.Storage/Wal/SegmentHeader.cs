@@ -12,7 +12,8 @@ namespace RaftStore.Storage.Wal;
 ///  4  u32  magic "RSWL"
 ///  8  u16  format, 1
 /// 10  u16  zero
-/// 12  u32  chain: checksum of the previous segment's last record, or of its header if it has no records; 0 for the first segment
+/// 12  u32  chain: checksum of the previous segment's last record, or of its header if it has no records;
+///          0 for the first segment
 /// 16  u64  cluster id
 /// 24  u64  sequence of this segment
 /// 32  i64  index of the log's last entry when the segment was begun

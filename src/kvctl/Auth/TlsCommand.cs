@@ -35,9 +35,10 @@ internal static class TlsCommand
         Command init = CreateIssuing(
             "init",
             "A node's --name.",
-            "Creates a CA and certificates for nodes. The CA is ca.crt and ca.key. Each node gets NAME.crt for its clients, and NAME-peer.crt for the other "
-                + "nodes. Files that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a "
-                + "safe place: it can issue certificates that the whole cluster trusts.",
+            "Creates a CA and certificates for nodes. The CA is ca.crt and ca.key. Each node gets NAME.crt for its "
+                + "clients, and NAME-peer.crt for the other nodes. Files that exist stay, so run it again for new "
+                + "nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a safe "
+                + "place: it can issue certificates that the whole cluster trusts.",
             (session, ca, directory, name, days) =>
             {
                 Issue(

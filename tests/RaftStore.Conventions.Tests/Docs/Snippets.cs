@@ -77,7 +77,8 @@ internal static partial class Snippets
                     ? CSharpSyntaxTree.ParseText($"#line {firstLine} \"{path}\"\n{code.Value}")
                     : CSharpSyntaxTree.ParseText(
                         $"{string.Concat(usings)}\nstatic class Block{firstLine} {{ static async Task RunAsync(string[] args) {{ await Task.Yield(); "
-                            + $"{Place(unit.Members.OfType<GlobalStatementSyntax>())} }} }}{Place(unit.Members.Where(member => member is not GlobalStatementSyntax))}"
+                            + $"{Place(unit.Members.OfType<GlobalStatementSyntax>())} }} "
+                            + $"}}{Place(unit.Members.Where(member => member is not GlobalStatementSyntax))}"
                     )
             );
         }

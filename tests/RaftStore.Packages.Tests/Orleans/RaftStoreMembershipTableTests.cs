@@ -17,7 +17,8 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
             [
                 "heartbeats/10.0.0.1:11111@1 \"2026-01-01T12:00:00.1234567Z\"",
                 """silos/10.0.0.1:11111@1 {"address":"10.0.0.1:11111@1","status":"Active","proxyPort":30000,"hostName":"host","siloName":"silo","roleName":"""
-                    + "\"role\",\"updateZone\":3,\"faultZone\":4,\"startTime\":\"2026-01-01T11:59:00.1234567Z\",\"iAmAliveTime\":\"2026-01-01T12:00:00.1234567Z\""
+                    + "\"role\",\"updateZone\":3,\"faultZone\":4,\"startTime\":\"2026-01-01T11:59:00.1234567Z\","
+                    + "\"iAmAliveTime\":\"2026-01-01T12:00:00.1234567Z\""
                     + ""","suspects":[{"silo":"10.0.0.1:11111@2","time":"2026-01-01T12:00:00.1234567Z"}]}""",
                 "version 1",
             ],

@@ -17,7 +17,8 @@ namespace RaftStore.Server.Api.Http;
 ///  0  u8   version, 1
 ///  1  i64  revision of the list's first page
 ///  9  u64  digest of the query that the cursor belongs to
-/// 17  the last key returned; a key over 4,096 bytes is cut to that length and followed by its XXH128, so that the cursor fits into a URL
+/// 17  the last key returned; a key over 4,096 bytes is cut to that length and followed by its XXH128,
+///     so that the cursor fits into a URL
 ///  n  u32  CRC-32C of everything before it
 /// </code>
 /// The checksum detects only accidental corruption. Forging a cursor does not give a client access to any more data.

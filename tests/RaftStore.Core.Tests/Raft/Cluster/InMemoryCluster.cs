@@ -250,7 +250,8 @@ internal sealed class InMemoryCluster
             "; ",
             _members.Select(member =>
                 member.Raft is { } raft
-                    ? $"{member.Id}: {raft.Role} {raft.Term}, log {raft.LastEntry}, commit {raft.CommitIndex}, applied {raft.AppliedIndex}, durable {raft.DurableIndex}"
+                    ? $"{member.Id}: {raft.Role} {raft.Term}, log {raft.LastEntry}, commit {raft.CommitIndex}, "
+                        + $"applied {raft.AppliedIndex}, durable {raft.DurableIndex}"
                     : $"{member.Id}: down"
             )
         );
