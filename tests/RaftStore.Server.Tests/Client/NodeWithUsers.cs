@@ -3,8 +3,10 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client.Tests;
 
-/// <summary>One server process with TLS and authentication, which the tests of a class share.
-/// The role <c>app</c> may read and write the prefix <c>app/</c>.</summary>
+/// <summary>
+/// One server with TLS and authentication, which the tests of a class share. The role <c>app</c> may read and write the
+/// prefix <c>app/</c>.
+/// </summary>
 public sealed class NodeWithUsers : IAsyncLifetime
 {
     private LoopbackCluster _cluster = null!;
@@ -32,7 +34,7 @@ public sealed class NodeWithUsers : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await LoopbackCluster.StartSecuredAsync(1);
+        _cluster = await LoopbackCluster.StartSecuredAsync(Launchers.Any, 1);
         Root = Connect(options => (options.User, options.Password) = ("root", "secret"));
         await Root.Auth.PutRoleAsync(
             new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] }

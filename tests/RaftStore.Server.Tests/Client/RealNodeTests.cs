@@ -223,7 +223,7 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         public async ValueTask InitializeAsync()
         {
             // With little memory, a connection may have only 448 watches.
-            _cluster = await LoopbackCluster.StartSecuredAsync(1, "--max-memory", "256MiB");
+            _cluster = await LoopbackCluster.StartSecuredAsync(Launchers.Any, 1, "--max-memory", "256MiB");
             Client = Connect();
             await Client.PutAsync("session", "");
             await Client.DeleteAsync("session");

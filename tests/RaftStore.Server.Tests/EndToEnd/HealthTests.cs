@@ -81,6 +81,7 @@ public sealed class HealthTests
     // Source: ansible-collections/ansible-consul, pull request 619. etcd 3.5.30 does not report READY=1 without its
     // peers either.
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Systemd_RestartedNodeReachesNoPeer_IsReadyOnlyOnceItHasRejoined()
     {
         using LoopbackCluster cluster = await LoopbackCluster.StartAsync(Launchers.Any, 3);

@@ -27,13 +27,13 @@ public sealed class ApplyProperties
                 .Select(kind => (byte)kind)
                 .Where(kind => CommandRegistry.Find([kind]) is not null),
         ];
-        foreach (
-            Step[] log in Step.Logs(Commands.Any, Gen.Const(false))
-                .Array[1000]
-                .Single()
-                .TakeWhile(_ => missing.Count > 0)
-        )
+
+        // Some kinds succeed only once in hundreds of logs, so the seed is fixed.
+        PCG random = new(stream: 1, seed: 1);
+        Gen<Step[]> logs = Step.Logs(Commands.Any, Gen.Const(false));
+        for (int i = 0; i < 10_000 && missing.Count > 0; i++)
         {
+            Step[] log = logs.Generate(random, min: null, out _);
             KvStore store = new();
             missing.ExceptWith([
                 .. log.Where(step => step.ApplyTo(store).Status == KvStatus.Done)

@@ -130,6 +130,7 @@ public sealed class MemoryCaseTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Revision_TooLargeForOneWatch_ReachesTheOthers()
     {
         TestNode node = await StartAsync(1);
@@ -225,6 +226,7 @@ public sealed class MemoryCaseTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Processes")]
     public async Task Responses_NeverReadOnOneConnection_BlockNoOtherClient()
     {
         TestNode node = await StartAsync(1);
