@@ -4,7 +4,7 @@ using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests;
 
-/// <summary>The client against one server process.</summary>
+/// <summary>The client against one real server.</summary>
 public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixture<RealNodeTests.Node>
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
